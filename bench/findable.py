@@ -22,7 +22,7 @@ from bench.sizes import sized
 from pkn_protocol.control.query import QUERY, QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 from tests.support.harness import AnyNode, Node, running
 
 _BLOCKS = ("p", "li", "ul", "ol", "td", "th", "dt", "dd", "pre", "div", "h1", "h2", "h3", "h4", "h5", "h6")
@@ -77,7 +77,7 @@ def failures(node: AnyNode, *, phrases: int) -> dict[str, tuple[int, list[str]]]
 
 def _blocks(text: str) -> list[str]:
     """Render a page, and list the text of its paragraphs, cells, headings and code blocks."""
-    root = lxml.html.fromstring(f"<div>{cleaned(markdown_html(text), lambda _: '/')}</div>")
+    root = lxml.html.fromstring(f"<div>{sanitize_html(markdown_html(text), lambda _: '/')}</div>")
     for element in root.iter(*_BLOCKS):
         element.text, element.tail = _EDGE + (element.text or ""), _EDGE + (element.tail or "")
     for element in root.iter("br", "img"):

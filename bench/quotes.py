@@ -21,9 +21,9 @@ from itertools import accumulate
 from bench.report import Figure, Skipped
 from pkn_protocol.text.passages import QuotableText, Span
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.formats.html.passages import words_of
+from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 
 _LATER = 5
 _PLACES = 5
@@ -165,7 +165,7 @@ def histories(folder: str) -> list[list[str]]:
 
 
 def text_of(source: str) -> str:
-    return words_of(cleaned(markdown_html(without_comments(source, MARKDOWN)), lambda _: None))
+    return text_of_html(sanitize_html(markdown_html(without_comments(source, MARKDOWN)), lambda _: None))
 
 
 def _commented(diff: Diff, chance: random.Random) -> Iterator[tuple[int, range]]:

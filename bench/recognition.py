@@ -24,8 +24,8 @@ from bench.daemons import ask, pid_of
 from bench.report import Figure, Skipped
 from pkn_protocol.control.status import STATUS
 from pknd.base.worker import ONE_THREAD
-from pknd.formats.hub.download import Download
-from pknd.formats.recognition.speech import PUBLISHED
+from pknd.formats.hub.download import ModelDownload
+from pknd.formats.recognition.speech import WHISPER_MODELS
 from tests.support.harness import Node, running
 
 _WORD = re.compile(r"[^\W\d_]{4,}")
@@ -124,19 +124,19 @@ def _bare_tesseract(scans: Sequence[Path], folder: Path) -> str:
 
 
 def _bare_whisper(file: Path) -> str:
-    from pknd.formats.recognition.sound import RATE
+    from pknd.formats.recognition.sound import SAMPLE_RATE
     from pknd.formats.recognition.steps import WINDOW_SECONDS
-    from pknd.formats.recognition.whisper import Model, samples_of
+    from pknd.formats.recognition.whisper import WhisperModel, decode_samples
 
-    model = Model(Download("system").folder_of(PUBLISHED["base"]))
+    model = WhisperModel(ModelDownload("system").fetch_model(WHISPER_MODELS["base"]))
     # The same 16 bits as in pkn, which reads two channels. On noisy speech any difference moves the windows.
     as_in_pkn = "aformat=fltp:channel_layouts=stereo,pan=mono|c0=c0"
-    samples = samples_of(_output("ffmpeg", "-i", file, "-af", as_in_pkn, "-f", "s16le", "-"))
+    samples = decode_samples(_output("ffmpeg", "-i", file, "-af", as_in_pkn, "-f", "s16le", "-"))
     sentences = list[bytes]()
     while len(samples):
-        heard = model.heard(samples[: RATE * WINDOW_SECONDS])
+        heard = model.transcribe(samples[: SAMPLE_RATE * WINDOW_SECONDS])
         sentences += heard.sentences
-        samples = samples[max(heard.done, RATE) :]
+        samples = samples[max(heard.samples_done, SAMPLE_RATE) :]
     return b" ".join(sentences).decode(errors="replace")
 
 

@@ -66,7 +66,7 @@ def run() -> Iterator[Figure]:
     # As for the bare engine. On a busy machine a page would outlast the idle reader, which then starts again.
     programs.NICENESS = 0
     sums, reader = defaultdict[str, Counter[tuple[str, str]]](Counter), MediaReader()
-    engine = Tesseract(programs.Runner(), reader, ["en"])
+    engine = Tesseract(programs.ProgramRunner(), reader, ["en"])
     with TemporaryDirectory() as name:
         for group, file, texts in [*screenshots(inputs, Path(name)), *scans(inputs, Path(name))]:
             for side in ("pkn", "bare"):
@@ -120,7 +120,9 @@ def scans(inputs: Path, folder: Path) -> Iterator[Sample]:
 
 def recognised(engine: Tesseract, file: Path) -> list[str]:
     data = file.read_bytes()
-    steps = engine.steps(f"image/{file.suffix[1:]}", lambda at, count: data[at : at + count], len(data), 0)
+    steps = engine.recognise(
+        f"image/{file.suffix[1:]}", lambda at, count: data[at : at + count], len(data), 0
+    )
     return [paragraph.text for step in steps for paragraph in step.paragraphs]
 
 

@@ -13,7 +13,7 @@ from playwright.sync_api import Browser, Page
 
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 from tests.browser.readings import bundled, disagreement, run_node
 from tests.support.chromium import chromium as chromium
 
@@ -235,7 +235,7 @@ def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Pag
             # Random signs may be clear Markdown, so these are pasted as with Shift.
             text = "".join(chance.choices(SIGNS, k=chance.randint(3, 30))).strip()
             saved = tab.evaluate("text => pastedAsItIs(text)", text)
-        page = cleaned(markdown_html(without_comments(saved)), lambda _: None)
+        page = sanitize_html(markdown_html(without_comments(saved)), lambda _: None)
         seen, missing = tab.evaluate("both => seen(...both)", [saved, str(page)])
         if _lines(seen) != _lines(text) or missing:
             wrong.append((seed, text, saved, seen))
@@ -260,7 +260,7 @@ LOOKALIKES = [
 def test_texts_that_resemble_markdown_keep_their_signs_wherever_they_are_pasted(tab: Page) -> None:
     def seen(text: str, place: str) -> list[str]:
         saved = tab.evaluate("([text, place]) => pasted({'text/plain': text}, place)", [text, place])
-        page = cleaned(markdown_html(saved), lambda _: None)
+        page = sanitize_html(markdown_html(saved), lambda _: None)
         shown = tab.evaluate("both => seen(...both)", [saved, str(page)])[0]
         return filled(shown.replace("Z", ""))
 

@@ -23,7 +23,7 @@ def read(text: bytes) -> FeedFacts:
     SCHEMA.assertValid(etree.fromstring(text))
     reader = FeedReader()
     try:
-        found = reader.feed(text, f"{BASE}feed.xml", "application/atom+xml")
+        found = reader.read_feed(text, f"{BASE}feed.xml", "application/atom+xml")
     finally:
         reader.close()
     assert found is not None and found.is_feed

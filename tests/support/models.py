@@ -6,15 +6,15 @@ import subprocess
 from functools import cache
 from pathlib import Path
 
-from pknd.formats.embedding.models import PUBLISHED
-from pknd.formats.hub.download import Download, ModelError
+from pknd.formats.embedding.models import PUBLISHED_MODELS
+from pknd.formats.hub.download import ModelDownload, ModelError
 from pknd.formats.recognition import speech
-from pknd.formats.recognition.programs import Missing
+from pknd.formats.recognition.programs import MissingDependency
 
 
 @cache
 def english_model() -> Path:
-    return Download("system").folder_of(PUBLISHED["english"])
+    return ModelDownload("system").fetch_model(PUBLISHED_MODELS["english"])
 
 
 def why_no_model() -> str | None:
@@ -31,7 +31,7 @@ def why_no_speech() -> str | None:
         filters = subprocess.run([speech.find_ffmpeg(), "-filters"], capture_output=True, check=True).stdout
         if b" flite " not in filters:
             return "this ffmpeg has no synthetic voice"
-        Download("system").folder_of(speech.PUBLISHED["tiny"])
-    except (Missing, ModelError) as error:
+        ModelDownload("system").fetch_model(speech.WHISPER_MODELS["tiny"])
+    except (MissingDependency, ModelError) as error:
         return str(error)
     return None

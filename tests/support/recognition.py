@@ -12,7 +12,7 @@ from pkn_protocol.control.items import ItemDetail, PublishRequest
 from pkn_protocol.control.query import Hit, QueryRequest, Scope
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph
-from pknd.formats.recognition.steps import Step
+from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.recognition.writing import write_words
 from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import current_version, state_of
@@ -65,7 +65,7 @@ async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> No
 
     async def steps():
         for position, text in paragraphs.items():
-            yield Step([Paragraph(position, text)], position + 1, None)
+            yield RecognitionStep([Paragraph(position, text)], position + 1, None)
 
     await write_words(person.daemon.library.publisher, state, held.record, start, steps(), lambda _: None)
 

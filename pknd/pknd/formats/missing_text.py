@@ -7,7 +7,7 @@ from enum import StrEnum
 from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
 
 
-class Problem(StrEnum):
+class ExtractionProblem(StrEnum):
     """Reason why the text of a document is missing, wholly or in part. The store keeps its name."""
 
     SCAN = "it has only pictures, as a scan does"
@@ -21,11 +21,11 @@ class Problem(StrEnum):
     READER = "the reader failed on it"
 
 
-SCANS = frozenset({Problem.SCAN, Problem.SCANNED_PAGES})
+SCAN_PROBLEMS = frozenset({ExtractionProblem.SCAN, ExtractionProblem.SCANNED_PAGES})
 """The problems that recognition solves."""
-GAPS = "a part of it is illegible or damaged"
+ILLEGIBLE_PART = "a part of it is illegible or damaged"
 
 
-def missing_text(problem: Problem | None, *, in_part: bool) -> str | None:
+def describe_missing_text(problem: ExtractionProblem | None, *, in_part: bool) -> str | None:
     """Tell the user what is missing, and why."""
     return None if problem is None else f"{PART_OF_TEXT if in_part else NO_TEXT}: {problem}"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 # XML 1.0, 2.2: a document may have all other characters.
-_NOT_IN_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+_INVALID_XML_CHARS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
-def xml_text(text: str, replacement: str = "\ufffd") -> str:
+def sanitize_xml_text(text: str, replacement: str = "\ufffd") -> str:
     """Replace the characters that XML cannot have."""
-    return _NOT_IN_XML.sub(replacement, text)
+    return _INVALID_XML_CHARS.sub(replacement, text)

@@ -45,8 +45,8 @@ from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import shown as shown_path
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.files.reading import format_path as shown_path
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
@@ -481,7 +481,7 @@ class Items:
         if fetch and is_recording(version):
             for transcript in (await self._env.store.read(lambda db: companion_files(db, version)))[1:2]:
                 seconds_left = max(start_time + timeout_s - self._env.monotonic(), 0.0)
-                if (payload := body_of(transcript.record).payload) and payload.size <= ANALYSED_TEXT_BYTES:
+                if (payload := body_of(transcript.record).payload) and payload.size <= MAX_ANALYSED_BYTES:
                     with contextlib.suppress(DomainError):
                         await self.contents.download_optional(transcript, seconds_left)
         return await self._build_detail(version, merged_text, hidden=hidden, related=related, page=page)

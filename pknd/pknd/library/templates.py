@@ -12,7 +12,7 @@ from pkn_protocol.control.items import ItemDetail, Published, PublishRequest, Te
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.shelf import FromTemplateRequest
 from pknd.base.errors import DomainError
-from pknd.formats.capture.syntax.links import LinkForm, found_links
+from pknd.formats.capture.syntax.links import LinkForm, find_links
 from pknd.library.items import Items
 from pknd.library.links.titles import is_file_link
 from pknd.library.publishing.uploads import file_name, replace_names_with_ids
@@ -74,7 +74,7 @@ def _portable_text(template: ItemDetail) -> str:
         rf"\A\s*#[ \t]+{re.escape(template.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", template.text or ""
     )
     ids_by_path = {}
-    for link in found_links(text):
+    for link in find_links(text):
         is_path = (
             is_file_link(link.target) if link.form is LinkForm.WIKI else not link.target.startswith("pkn:")
         )

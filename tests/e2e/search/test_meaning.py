@@ -25,8 +25,8 @@ from pknd.finding.search.meaning.indexer import split_sentences
 from pknd.finding.search.meaning.model import Model
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.formats.embedding.embedder import Embedder
-from pknd.formats.embedding.models import LENGTH, PUBLISHED, fingerprint
-from pknd.formats.hub.download import CONFIG, WEIGHTS, Download, ModelError
+from pknd.formats.embedding.models import LENGTH_CONFIG, PUBLISHED_MODELS, fingerprint
+from pknd.formats.hub.download import CONFIG_FILE, WEIGHTS_FILE, ModelDownload, ModelError
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
 from tests.support.inside import Inside
@@ -201,7 +201,7 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
     assert await embedded(anna) == 1
     vectors = rows(anna, "SELECT vectors FROM embedding")
 
-    (folder / WEIGHTS).write_bytes(b"cut")
+    (folder / WEIGHTS_FILE).write_bytes(b"cut")
     result = await ask(anna, "paid leave")
     assert result.hits and result.meaning_problem == "searched by words only: the model's files have changed"
     assert "have changed" in await alerts(anna)
@@ -209,11 +209,11 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
     await anna.config.set("meaning", str(folder))
     assert "is damaged" in await alerts(anna)
     await anna.config.set("meaning", str(tmp_path))
-    assert f"has no {CONFIG}" in await alerts(anna)
+    assert f"has no {CONFIG_FILE}" in await alerts(anna)
     assert rows(anna, "SELECT vectors FROM embedding") == vectors
 
-    shutil.copy(english_model() / WEIGHTS, folder)
-    (folder / LENGTH).write_text('{"max_seq_length": 12}', encoding="utf-8")
+    shutil.copy(english_model() / WEIGHTS_FILE, folder)
+    (folder / LENGTH_CONFIG).write_text('{"max_seq_length": 12}', encoding="utf-8")
     await anna.config.set("meaning", str(folder))
     assert await embedded(anna) == 1
     assert rows(anna, "SELECT vectors FROM embedding").isdisjoint(vectors)
@@ -334,7 +334,7 @@ class Hub(BaseHTTPRequestHandler):
     def do_HEAD(self) -> None:
         self.server.asked.append((self.path, str(self.headers)))
         self.send_response(self.server.status)
-        self.send_header("X-Repo-Commit", PUBLISHED["english"].revision)
+        self.send_header("X-Repo-Commit", PUBLISHED_MODELS["english"].revision)
         self.send_header("ETag", '"1"')
         self.send_header("Content-Length", "2")
         self.end_headers()
@@ -362,10 +362,10 @@ def hub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 @pytest.mark.slow
 def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: Any) -> None:
-    download = Download(hub.address)
+    download = ModelDownload(hub.address)
     with pytest.raises(ModelError, match="not the file that its makers published"):
-        download.folder_of(PUBLISHED["english"])
-    assert download.received
+        download.fetch_model(PUBLISHED_MODELS["english"])
+    assert download.received_bytes
     # Only a proxy is sent whole addresses.
     assert all(path.startswith("http://") and "hf_mine" not in head for path, head in hub.asked)
 
@@ -374,12 +374,12 @@ def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: A
 def test_socks_stops_a_download_only_without_an_http_proxy(hub: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ALL_PROXY", hub.address.replace("http://", "socks5://ada:hunter2@"))
     with pytest.raises(ModelError, match=r"all_proxy .* cannot use SOCKS; give the setting proxy") as failure:
-        Download("system").folder_of(PUBLISHED["english"])
+        ModelDownload("system").fetch_model(PUBLISHED_MODELS["english"])
     assert not hub.asked and "hunter2" not in str(failure.value)
 
     monkeypatch.setenv("https_proxy", hub.address)
     with pytest.raises(ModelError, match="not the file that its makers published"):
-        Download("system").folder_of(PUBLISHED["english"])
+        ModelDownload("system").fetch_model(PUBLISHED_MODELS["english"])
     assert all(path.startswith("http://") for path, _ in hub.asked)
 
 

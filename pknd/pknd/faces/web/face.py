@@ -53,7 +53,7 @@ from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
-from pknd.formats.html.renderer import Renderer, program_stamp
+from pknd.formats.html.renderer import Renderer, renderer_fingerprint
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
@@ -288,7 +288,7 @@ class Face:
     def prepare(self) -> None:
         """Load the static files and the templates of the first views; blocking."""
         static_files.version()
-        program_stamp()
+        renderer_fingerprint()
         shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
         for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from aiohttp import web
 
-from pknd.formats.html.texts import text_style
+from pknd.formats.html.sanitizer import read_text_style_sheet
 
 _FOLDER = Path(__file__).with_name("static")
 _TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
@@ -22,7 +22,7 @@ def _files() -> dict[str, bytes]:
     files = {path.relative_to(_FOLDER).as_posix(): path.read_bytes() for path in paths}
     # One style sheet, so that a view waits for one request.
     sheets = [files.pop(name) for name in list(files) if name.startswith("styles/")]
-    return files | {"style.css": b"".join(sheets) + text_style()}
+    return files | {"style.css": b"".join(sheets) + read_text_style_sheet()}
 
 
 @cache

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from pkn_protocol.records.model import Comment, Item
 from pknd.base.memo import Memo, Slot
-from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.links.mention_names import MentionIndex
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles

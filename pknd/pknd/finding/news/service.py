@@ -44,7 +44,7 @@ from pknd.finding.news.questions import build_saved_watch
 from pknd.finding.news.remarks import NO_REMARK, describe_remark
 from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
-from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.versions.item_text import read_merged_text
 from pknd.social.trust.audiences import audience_label, find_audience

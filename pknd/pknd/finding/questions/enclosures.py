@@ -24,7 +24,7 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
-from pknd.formats.capture.traces.removal import without_traces
+from pknd.formats.capture.traces.removal import strip_camera_metadata
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import plan_attachments
@@ -100,7 +100,7 @@ class Enclosures:
         await self._contents.require(version, FETCH_TIMEOUT_SECONDS)
         content = await self._contents.payload(exact_ref(version.record), timeout_s=FETCH_TIMEOUT_SECONDS)
         data = b"".join([chunk async for chunk in content.chunks])
-        return content.media_type, await asyncio.to_thread(without_traces, data)
+        return content.media_type, await asyncio.to_thread(strip_camera_metadata, data)
 
     async def read_received_text(self, note: Cid, writer: AuthorId) -> str | None:
         """Read an enclosure; None if it has ended or is none. Raises DomainError while it is missing."""

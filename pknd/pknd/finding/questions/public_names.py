@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import MAX_REFERRAL_NAME_BYTES
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.social.trust.view import PeopleView
 
 
 def public_name(view: PeopleView, person: AuthorId) -> str:
     """Return a person's own name. The user's name for them is private."""
-    return clipped(" ".join(view.names.get(person, "").split()), MAX_REFERRAL_NAME_BYTES) or "A friend"
+    return truncate_utf8(" ".join(view.names.get(person, "").split()), MAX_REFERRAL_NAME_BYTES) or "A friend"

@@ -28,7 +28,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import DEBOUNCE_SECONDS, Enclosures
 from pknd.finding.questions.public_names import public_name
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import (
@@ -232,7 +232,9 @@ class Relay:
         version = original.record.id
         speaker = public_name(view, original.author)
         source = duty.source.version or original.record
-        text = clipped(with_public_ids(db, source, comment.text, original.author, view.me), MAX_ANSWER_BYTES)
+        text = truncate_utf8(
+            with_public_ids(db, source, comment.text, original.author, view.me), MAX_ANSWER_BYTES
+        )
         is_reply = duty.source.item == question
         body = Comment(
             duty.about,

@@ -11,11 +11,11 @@ from typing import NamedTuple
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.syntax.blocks import Kind
-from pknd.formats.capture.syntax.code import stretches_of, without_code
+from pknd.formats.capture.syntax.blocks import StretchKind
+from pknd.formats.capture.syntax.code import find_non_prose, without_code
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.formats.capture.syntax.headings import heading_of
-from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
+from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 
 OMITTED_LINK_TEXT = "(link left out)"
@@ -47,13 +47,13 @@ def snapshot_markdown(text: str, media_type: str, title: str, section: str | Non
     text = without_comments(text, media_type).replace("\r\n", "\n")
     if media_type == MARKDOWN:
         front = read_front_matter(text)
-        text = front.body[front.begin :]
+        text = front.body[front.content_start :]
         text = _apply_edits(text, [(*line.span(), "") for line in _TAG_LINE.finditer(without_code(text))])
     text = (_extract_section(text, section) if section else text).strip("\n")
     if media_type != MARKDOWN:
         fence = max(re.findall("``+", text), key=len, default="``") + "`"
         text = f"{fence}\n{text}\n{fence}"
-    return text if section or heading_of(text) else f"# {title}\n\n{text}"
+    return text if section or title_heading(text) else f"# {title}\n\n{text}"
 
 
 def _extract_section(text: str, search_text: str) -> str:
@@ -83,7 +83,7 @@ def _extract_section(text: str, search_text: str) -> str:
         raise DomainError(ErrorCode.CONFLICT, problem, "name a heading, or words that occur once")
     part = text[slice(*spans[0])].strip("\n")
     definitions = (
-        text[start:end].strip() for start, end, kind in stretches_of(text) if kind is Kind.DEFINITION
+        text[start:end].strip() for start, end, kind in find_non_prose(text) if kind is StretchKind.DEFINITION
     )
     used_definitions = (
         line for line in definitions if line not in part and line.partition("]")[0] + "]" in part
@@ -99,15 +99,19 @@ def _heading_text(heading: str) -> str:
 
 def find_local_links(text: str) -> list[LocalLink]:
     """Find the links to items and files. The text may be a peer's, so it is read a fixed number of times."""
-    links = [link for link in found_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
+    links = [link for link in find_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
     openings = _match_brackets(text) if links else {}
     picture_labels = {label.casefold() for labels in _PICTURE_LABELS.findall(text) for label in labels}
 
     def describe(link: FoundLink) -> LocalLink:
-        if link.form is LinkForm.INLINE and not text.startswith("](", link.at):
-            label = text[link.at : link.begin].partition("[")[2].partition("]")[0]
-            return LocalLink(link, link.at, label.casefold() in picture_labels)
-        start = openings.get(link.at, link.at) if link.form is LinkForm.INLINE else link.at
+        if link.form is LinkForm.INLINE and not text.startswith("](", link.link_start):
+            label = text[link.link_start : link.begin].partition("[")[2].partition("]")[0]
+            return LocalLink(link, link.link_start, label.casefold() in picture_labels)
+        start = (
+            openings.get(link.link_start, link.link_start)
+            if link.form is LinkForm.INLINE
+            else link.link_start
+        )
         return LocalLink(
             link, start, text.endswith("!", 0, start) or text[start : start + 4].lower() == "<img"
         )
@@ -125,22 +129,24 @@ def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
             replacement = (
                 f"![]({address})" if address else label if label.strip("0123456789x ") else OMITTED_LINK_TEXT
             )
-            edits.append((link.at - text.endswith("!", 0, link.at), link.end + 2, replacement))
+            edits.append(
+                (link.link_start - text.endswith("!", 0, link.link_start), link.end + 2, replacement)
+            )
         elif link.form is LinkForm.ID and (fragment := _FRAGMENT.match(text, link.end)):
             edits.append((link.begin, fragment.end(), OMITTED_LINK_TEXT))
         elif address or link.form is not LinkForm.INLINE:
             edits.append((link.begin, link.end, address))
         else:
-            is_inline = text.startswith("](", link.at)
+            is_inline = text.startswith("](", link.link_start)
             rest = (_LINK_END if is_inline else _REST_OF_LINE).match(text, link.end)
             edits.append(
                 (
-                    link.at,
+                    link.link_start,
                     rest.end() if rest else link.end,
-                    OMITTED_LINK_TEXT if label_start + 1 == link.at else "",
+                    OMITTED_LINK_TEXT if label_start + 1 == link.link_start else "",
                 )
             )
-            if label_start < link.at:
+            if label_start < link.link_start:
                 edits.append((label_start - text.endswith("!", 0, label_start), label_start + 1, ""))
     return _apply_edits(text, edits)
 
@@ -148,7 +154,7 @@ def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
 def without_file_names(text: str, names: Iterable[str]) -> str:
     """Blank the descriptions and titles of pictures that only repeat a file's name, as editors write them."""
     name_keys = {_alphanumeric_key(part) for name in names for part in (name, PurePosixPath(name).stem)}
-    prose = without_code(text, keeps_elements=True)
+    prose = without_code(text, keep_html_code=True)
     edits = [
         (*match.span(match.lastgroup), "")
         for pattern in _PICTURE_DESCRIPTIONS

@@ -10,17 +10,17 @@ from pkn_protocol.values import dataclass, value_class
 
 _MAX_NAMES = 1000
 """Maximum number of names that the report lists for one kind of omission. The rest are only counted."""
-_NAME_CHARS = 200
+_MAX_NAME_CHARS = 200
 
 
 @value_class
 class OmissionKind:
     """Wording of one kind of omission in the import's report, as in "3 restricted pages: kept private"."""
 
-    one: str  # "restricted page"
-    many: str  # "restricted pages"
+    singular: str  # "restricted page"
+    plural: str  # "restricted pages"
     outcome: str  # What became of them, and why.
-    cure: str = ""  # Advice for the user, such as "share each with `pkn edit`".
+    advice: str = ""  # Advice for the user, such as "share each with `pkn edit`".
 
 
 _LOST_WORDS = OmissionKind(
@@ -33,12 +33,12 @@ _LOST_WORDS = OmissionKind(
 
 @dataclass(slots=True)
 class Omissions:
-    _found: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
+    _counts: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
 
     def add(self, kind: OmissionKind, name: str = "", count: int = 1) -> None:
         """Count content that the import skipped or could not convert. `name` is the title, file or macro."""
         if count:
-            self._found.setdefault(kind, Counter())[name[:_NAME_CHARS]] += count
+            self._counts.setdefault(kind, Counter())[name[:_MAX_NAME_CHARS]] += count
 
     def add_lost_words(self, page: str, words: tuple[str, ...]) -> None:
         """Count a page if it lacks words, and name them."""
@@ -46,18 +46,18 @@ class Omissions:
             self.add(_LOST_WORDS, f'{page} ("{" ".join(words)}")')
 
     def update(self, other: Omissions) -> None:
-        for kind, names in other._found.items():
-            self._found.setdefault(kind, Counter()).update(names)
+        for kind, names in other._counts.items():
+            self._counts.setdefault(kind, Counter()).update(names)
 
-    def listed(self) -> tuple[Omission, ...]:
+    def build_report(self) -> tuple[Omission, ...]:
         """Build the import's report: one entry per kind of omission, with the most frequent names first."""
         return tuple(
             Omission(
                 names.total(),
-                kind.one if names.total() == 1 else kind.many,
+                kind.singular if names.total() == 1 else kind.plural,
                 kind.outcome,
-                kind.cure,
+                kind.advice,
                 tuple(name for name, _ in names.most_common(_MAX_NAMES) if name),
             )
-            for kind, names in self._found.items()
+            for kind, names in self._counts.items()
         )

@@ -10,13 +10,13 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
-from pknd.formats.missing_text import Problem, missing_text
+from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
 # first 4 MiB are enough to fill it.
-ANALYSED_TEXT_BYTES = 4 * 1024 * 1024
+MAX_ANALYSED_BYTES = 4 * 1024 * 1024
 # Finding its tags and hidden comments needs several copies of a note in memory.
-WHOLE_NOTE_BYTES = 128 * 1024 * 1024
+MAX_NOTE_BYTES = 128 * 1024 * 1024
 # Own files above this stay where they lie and are referenced (DESIGN: own files are not held twice).
 REFERENCE_ABOVE_BYTES = 1024 * 1024
 
@@ -61,7 +61,7 @@ class ParsedContent:
     audience_reason: str = ""  # Explains `audience` to the user.
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None  # A circle or person named as audience. It is private until they are found.
-    problem: Problem | None = None  # Why a document's text could not be extracted, or only in part.
+    problem: ExtractionProblem | None = None  # Why a document's text could not be extracted, or only in part.
     hidden_links: tuple[str, ...] = ()
     """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
     omissions: tuple[tuple[OmissionKind, str], ...] = ()
@@ -69,7 +69,7 @@ class ParsedContent:
 
     @property
     def missing_text(self) -> str | None:
-        return missing_text(self.problem, in_part=bool(self.text))
+        return describe_missing_text(self.problem, in_part=bool(self.text))
 
 
 def first_line(text: str, *, strip: str = "") -> str:

@@ -14,7 +14,7 @@ from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
 from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
-_SECONDS = 120.0
+_REQUEST_TIMEOUT_SECONDS = 120.0
 """For a request. It needs a tenth of a second, but other programs come first."""
 _MAX_DIMENSIONS = 4096
 _ENVIRONMENT = {
@@ -25,7 +25,7 @@ _ENVIRONMENT = {
 
 
 @value_class
-class Embedded:
+class TextEmbedding:
     """Unit vectors of a text, and of those of its sentences that fitted into the model: at least one."""
 
     vector: NDArray[np.float32]
@@ -33,16 +33,16 @@ class Embedded:
 
 
 class Embedder:
-    """A model in a process that ends when it is unused. `vocabulary` is known after the first reply."""
+    """A model in a process that ends when it is unused. `vocabulary_size` is known after the first reply."""
 
     def __init__(self, folder: Path, fingerprint: str) -> None:
-        self.vocabulary = 0
-        self._last_replier: int | None = None
+        self.vocabulary_size = 0
+        self._last_replier_pid: int | None = None
         self.worker = Worker(
             "pknd.formats.embedding.process",
             str(folder),
             fingerprint,
-            seconds=_SECONDS,
+            seconds=_REQUEST_TIMEOUT_SECONDS,
             idle_seconds=IDLE_SECONDS,
             environment=_ENVIRONMENT,
         )
@@ -50,29 +50,32 @@ class Embedder:
     @property
     def is_loaded(self) -> bool:
         """Whether the running process has replied before."""
-        return (pid := self.worker.pid) is not None and pid == self._last_replier
+        return (pid := self.worker.pid) is not None and pid == self._last_replier_pid
 
-    def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+    def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
         """Embed texts, each a title followed by sentences, or raise `ModelError`."""
         request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
         try:
             reply = self.worker.ask(request, raise_failure)
-            self._last_replier = self.worker.pid
-            return self._decoded(reply, texts)
+            self._last_replier_pid = self.worker.pid
+            return self._decode_reply(reply, texts)
         except WorkerFailed as error:
             raise ModelError(f"the model's process failed ({error})") from error
         except ValueError as error:
             raise ModelError("the model is damaged: its vectors are invalid") from error
 
-    def _decoded(self, reply: bytes, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+    def _decode_reply(self, reply: bytes, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
         """Read dimensions, size of the vocabulary, each text's number of vectors, and then the vectors."""
-        head = np.frombuffer(reply, "<u4", 2 + len(texts))
-        width, self.vocabulary, *counts = head.tolist()
-        vectors = np.frombuffer(reply, "<f4", offset=head.nbytes).reshape(sum(counts), width)
+        header = np.frombuffer(reply, "<u4", 2 + len(texts))
+        width, self.vocabulary_size, *counts = header.tolist()
+        vectors = np.frombuffer(reply, "<f4", offset=header.nbytes).reshape(sum(counts), width)
         with np.errstate(all="ignore"):
             vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
-        fitting = all(2 <= count <= len(text) for count, text in zip(counts, texts, strict=True))
-        sound = np.isfinite(vectors).all() and vectors.any(axis=1).all()
-        if not (fitting and sound and width <= _MAX_DIMENSIONS):
+        are_counts_valid = all(2 <= count <= len(text) for count, text in zip(counts, texts, strict=True))
+        are_vectors_valid = np.isfinite(vectors).all() and vectors.any(axis=1).all()
+        if not (are_counts_valid and are_vectors_valid and width <= _MAX_DIMENSIONS):
             raise ValueError
-        return [Embedded(one[0], one[1:]) for one in np.split(vectors, np.cumsum(counts)[:-1])]
+        return [
+            TextEmbedding(text_vectors[0], text_vectors[1:])
+            for text_vectors in np.split(vectors, np.cumsum(counts)[:-1])
+        ]

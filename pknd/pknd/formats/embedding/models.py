@@ -6,33 +6,40 @@ import hashlib
 from collections.abc import Iterable
 from pathlib import Path
 
-from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, digest_of
+from pknd.formats.hub.download import (
+    CONFIG_FILE,
+    TOKENIZER_FILE,
+    WEIGHTS_FILE,
+    ModelError,
+    PublishedModel,
+    digest_of,
+)
 
-LENGTH, POOLING = "sentence_bert_config.json", "1_Pooling/config.json"
+LENGTH_CONFIG, POOLING_CONFIG = "sentence_bert_config.json", "1_Pooling/config.json"
 """These two may be missing."""
-_FILES = (CONFIG, TOKENIZER, WEIGHTS, LENGTH, POOLING)
-_MEAN_POOLING = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
-PUBLISHED = {
-    "english": Published(
+_MODEL_FILES = (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, LENGTH_CONFIG, POOLING_CONFIG)
+_MEAN_POOLING_DIGEST = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
+PUBLISHED_MODELS = {
+    "english": PublishedModel(
         "sentence-transformers/all-MiniLM-L6-v2",
         "1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
         {
-            CONFIG: "953f9c0d463486b10a6871cc2fd59f223b2c70184f49815e7efbcab5d8908b41",
-            LENGTH: "fc1993fde0a95c24ec6c022539d41cf6e2f7c9721e5415d6fb6897472a9cd4b7",
-            POOLING: _MEAN_POOLING,
-            TOKENIZER: "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037",
-            WEIGHTS: "53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db",
+            CONFIG_FILE: "953f9c0d463486b10a6871cc2fd59f223b2c70184f49815e7efbcab5d8908b41",
+            LENGTH_CONFIG: "fc1993fde0a95c24ec6c022539d41cf6e2f7c9721e5415d6fb6897472a9cd4b7",
+            POOLING_CONFIG: _MEAN_POOLING_DIGEST,
+            TOKENIZER_FILE: "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037",
+            WEIGHTS_FILE: "53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db",
         },
     ),
-    "multilingual": Published(
+    "multilingual": PublishedModel(
         "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
         "e8f8c211226b894fcb81acc59f3b34ba3efd5f42",
         {
-            CONFIG: "6300193cb75e01cf80c96decef7187dfb33094d97cc1490b7ead6ff134476e4e",
-            LENGTH: "70f4448f31320443fe3557cacea5abf2dcc4915dda8c80646bec9f3bb0aa5a1f",
-            POOLING: _MEAN_POOLING,
-            TOKENIZER: "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8",
-            WEIGHTS: "eaa086f0ffee582aeb45b36e34cdd1fe2d6de2bef61f8a559a1bbc9bd955917b",
+            CONFIG_FILE: "6300193cb75e01cf80c96decef7187dfb33094d97cc1490b7ead6ff134476e4e",
+            LENGTH_CONFIG: "70f4448f31320443fe3557cacea5abf2dcc4915dda8c80646bec9f3bb0aa5a1f",
+            POOLING_CONFIG: _MEAN_POOLING_DIGEST,
+            TOKENIZER_FILE: "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8",
+            WEIGHTS_FILE: "eaa086f0ffee582aeb45b36e34cdd1fe2d6de2bef61f8a559a1bbc9bd955917b",
         },
     ),
 }
@@ -40,17 +47,17 @@ PUBLISHED = {
 
 def fingerprint(folder: Path) -> str:
     """Hash a model's files. Vectors are comparable only if their models have the same fingerprint."""
-    for name in (CONFIG, TOKENIZER, WEIGHTS):
+    for name in (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE):
         if not (folder / name).is_file():
             raise ModelError(f"{folder} has no {name}")
-    paths = [folder / name for name in _FILES]
-    return _combined(digest_of(path) for path in paths if path.is_file())
+    paths = [folder / name for name in _MODEL_FILES]
+    return _combine_digests(digest_of(path) for path in paths if path.is_file())
 
 
 def is_english(fingerprint: str) -> bool:
     """Tell whether a model is the one called `english`, downloaded or copied into a folder."""
-    return fingerprint == _combined(PUBLISHED["english"].digests[name] for name in _FILES)
+    return fingerprint == _combine_digests(PUBLISHED_MODELS["english"].digests[name] for name in _MODEL_FILES)
 
 
-def _combined(digests: Iterable[str]) -> str:
+def _combine_digests(digests: Iterable[str]) -> str:
     return hashlib.sha256(" ".join(digests).encode()).hexdigest()

@@ -12,22 +12,24 @@ from markdown_it.rules_core import StateCore
 from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 
-from pknd.formats.capture.syntax.at_signs import SPACELESS
-from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, is_in_address
+from pknd.formats.capture.syntax.at_signs import SPACELESS_SCRIPTS
+from pknd.formats.capture.syntax.extensions import MARKUP_IN_URL, is_in_url
 
-_LETTER = rf"[^\W{SPACELESS}]"
+_LETTER = rf"[^\W{SPACELESS_SCRIPTS}]"
 # The library says where an address ends. Its own search would link `setup.py`, take the `Mail:` before a name
 # into the address, and miss one behind a Chinese word.
-_BEGINNING = re.compile(
+_ADDRESS_START = re.compile(
     rf"(?<!{_LETTER})(?:(?P<scheme>https?://)|(?<![./@-])(?P<www>www\.)"
     rf"|(?<![/@])(?<!\w['.+%&-])(?:mailto:)?(?P<name>{_LETTER}(?>{_LETTER}|['.+%&-]){{0,63}}+)@)",
     re.IGNORECASE,
 )
-_STOP = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1f"
-_REST = re.compile(rf"(?>(?!(?<=[a-z])[{SPACELESS}])[^/{_STOP}]){{0,300}}+(?:/[^{_STOP}]{{0,8000}})?")
+_STOP_CHARS = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1f"
+_ADDRESS_REST = re.compile(
+    rf"(?>(?!(?<=[a-z])[{SPACELESS_SCRIPTS}])[^/{_STOP_CHARS}]){{0,300}}+(?:/[^{_STOP_CHARS}]{{0,8000}})?"
+)
 """The most that an address takes. East Asian words and punctuation follow it without a space."""
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
-_NO_MAIL = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
+_NOT_A_MAIL_HOST = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
 """What follows the sign in `logo@2x.png` and `git@example.org:team/wiki`."""
 _INNER_UNDERSCORE = re.compile(r"(?<=\w)_(?=\w)")
 """The library refuses it in a host's name. Browsers do not, and intranets have such names."""
@@ -35,51 +37,55 @@ _LINKIFY = LinkifyIt()
 
 
 def addresses_plugin(markdown: MarkdownIt) -> None:
-    markdown.inline.ruler.after("text", "address_signs", _inner_signs)
+    markdown.inline.ruler.after("text", "address_signs", _keep_markup_in_url)
     markdown.core.ruler.after("text_join", "addresses", _link_addresses)
 
 
-def _inner_signs(state: StateInline, silent: bool) -> bool:
+def _keep_markup_in_url(state: StateInline, silent: bool) -> bool:
     """Read the underscores of `https://example.org/__init__.py` as text."""
-    signs = ADDRESS_SIGNS.match(state.src, state.pos, state.posMax)
-    if signs is None or not is_in_address(state.src, state.pos):
+    match = MARKUP_IN_URL.match(state.src, state.pos, state.posMax)
+    if match is None or not is_in_url(state.src, state.pos):
         return False
     if not silent:
-        state.pending += signs[0]
-    state.pos = signs.end()
+        state.pending += match[0]
+    state.pos = match.end()
     return True
 
 
 def _link_addresses(state: StateCore) -> None:
-    for text in (token for token in state.tokens if token.children):
+    for inline in (token for token in state.tokens if token.children):
         children, is_in_link = list[Token](), False
-        for token in text.children or ():
+        for token in inline.children or ():
             tag = token.content if token.type == "html_inline" else ""
             if token.type == "link_open" or isLinkOpen(tag):
                 is_in_link = True
             elif token.type == "link_close" or isLinkClose(tag):
                 is_in_link = False
-            has_sign = token.type == "text" and any(sign in token.content for sign in ("://", "www.", "@"))
-            children += _with_links(token.content, state.md) if has_sign and not is_in_link else [token]
-        text.children = children
+            may_have_address = token.type == "text" and any(
+                hint in token.content for hint in ("://", "www.", "@")
+            )
+            children += (
+                _linkify_text(token.content, state.md) if may_have_address and not is_in_link else [token]
+            )
+        inline.children = children
 
 
-def _with_links(words: str, markdown: MarkdownIt) -> Iterator[Token]:
-    done = 0
-    for found in _BEGINNING.finditer(words):
-        if found.start() < done or (rest := _REST.match(words, found.end())) is None:
+def _linkify_text(text: str, markdown: MarkdownIt) -> Iterator[Token]:
+    offset = 0
+    for match in _ADDRESS_START.finditer(text):
+        if match.start() < offset or (rest := _ADDRESS_REST.match(text, match.end())) is None:
             continue
-        scheme, lead = ("mailto:", "a@") if found["name"] else ("http:", f"//{found['www'] or ''}")
-        tested = lead + (rest[0] if found["name"] else _INNER_UNDERSCORE.sub("x", rest[0]))
-        tail = rest[0][: max(_LINKIFY.test_schema_at(tested, scheme, 0) - len(lead), 0)]
-        if not (tail := tail.rstrip(":")) or (found["name"] and not _DOMAIN.search(tail)):
+        scheme, prefix = ("mailto:", "a@") if match["name"] else ("http:", f"//{match['www'] or ''}")
+        candidate = prefix + (rest[0] if match["name"] else _INNER_UNDERSCORE.sub("x", rest[0]))
+        tail = rest[0][: max(_LINKIFY.test_schema_at(candidate, scheme, 0) - len(prefix), 0)]
+        if not (tail := tail.rstrip(":")) or (match["name"] and not _DOMAIN.search(tail)):
             continue
-        if found["name"] and _NO_MAIL.match(rest[0]):
+        if match["name"] and _NOT_A_MAIL_HOST.match(rest[0]):
             continue
-        head = f"mailto:{found['name']}@" if found["name"] else found["scheme"] or scheme + lead
-        yield Token("text", "", 0, content=words[done : found.start()])
+        head = f"mailto:{match['name']}@" if match["name"] else match["scheme"] or scheme + prefix
+        yield Token("text", "", 0, content=text[offset : match.start()])
         yield Token("link_open", "a", 1, attrs={"href": markdown.normalizeLink(head + tail)}, info="auto")
-        yield Token("text", "", 0, content=found[0] + tail)
+        yield Token("text", "", 0, content=match[0] + tail)
         yield Token("link_close", "a", -1, info="auto")
-        done = found.end() + len(tail)
-    yield Token("text", "", 0, content=words[done:])
+        offset = match.end() + len(tail)
+    yield Token("text", "", 0, content=text[offset:])

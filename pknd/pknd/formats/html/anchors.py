@@ -15,48 +15,48 @@ HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
 _TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
 _ID = re.compile(r'\sid="([^"]*)"')
 _HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")
-_BLOCKS = ("p", "li", "ul", "ol", "blockquote", "pre", "table", "div", "figure", "details", "dl")
-_BETWEEN_WORDS = re.compile(r"[\s_-]+")
+_BLOCK_ELEMENTS = ("p", "li", "ul", "ol", "blockquote", "pre", "table", "div", "figure", "details", "dl")
+_WORD_SEPARATORS = re.compile(r"[\s_-]+")
 _ACCENTS = re.compile("(?<=[a-z])[\u0300-\u036f]+")
-_SIGNS = re.compile(r"[^\w\s-]")
+_PUNCTUATION = re.compile(r"[^\w\s-]")
 
 
-def anchor(name: str) -> str:
+def normalise_anchor(name: str) -> str:
     """Spell a heading, an id or a fragment."""
     letters = unicodedata.normalize("NFC", _ACCENTS.sub("", unicodedata.normalize("NFKD", name).lower()))
-    return _BETWEEN_WORDS.sub("-", _SIGNS.sub("", letters)).strip("-")
+    return _WORD_SEPARATORS.sub("-", _PUNCTUATION.sub("", letters)).strip("-")
 
 
-def anchor_in(href: str) -> str:
+def anchor_of_link(href: str) -> str:
     """Return the anchor that a link names; empty if it names none."""
     if href.startswith("[["):
         # Obsidian names a heading below another one as Note#Chapter#Section.
-        _, found, name = href[2:-2].partition("|")[0].rpartition("#")
-        return anchor(name) if found else ""
-    return anchor(unquote(href.partition("#")[2]).removeprefix("user-content-"))
+        _, hash_sign, name = href[2:-2].partition("|")[0].rpartition("#")
+        return normalise_anchor(name) if hash_sign else ""
+    return normalise_anchor(unquote(href.partition("#")[2]).removeprefix("user-content-"))
 
 
-def section(rendered: str, name: str) -> str | None:
+def extract_section(rendered: str, name: str) -> str | None:
     """Cut out a heading with all below it, or the block that has an id. The result is not clean yet."""
-    opened: list[re.Match[str]] = []
+    open_tags: list[re.Match[str]] = []
     previous, depth = slice(0), 0
     for tag in _TAG.finditer(rendered):
         is_end, element = tag[1], tag[2]
-        if element in _BLOCKS and not is_end:
-            opened.append(tag)
-        elif element in _BLOCKS and opened:
-            start = opened.pop()
+        if element in _BLOCK_ELEMENTS and not is_end:
+            open_tags.append(tag)
+        elif element in _BLOCK_ELEMENTS and open_tags:
+            start = open_tags.pop()
             block = slice(start.start(), tag.end())
-            if len(opened) < depth:
+            if len(open_tags) < depth:
                 # The id of a list, table or quotation is a paragraph of its own behind it.
-                found = rendered[previous if start.end() == tag.start() else block]
-                return f"<ul>{found}</ul>" if element == "li" else found
+                fragment = rendered[previous if start.end() == tag.start() else block]
+                return f"<ul>{fragment}</ul>" if element == "li" else fragment
             previous = block
-        if not depth and (named := _ID.search(tag[3])) and anchor(named[1]) == name:
-            if element in _HEADINGS or not opened:
+        if not depth and (id_match := _ID.search(tag[3])) and normalise_anchor(id_match[1]) == name:
+            if element in _HEADINGS or not open_tags:
                 # The heading that repeats the title has left only its id.
                 level = element[1] if element in _HEADINGS else 1
                 end = re.compile(rf"<h[1-{level}][\s>]").search(rendered, tag.end())
                 return rendered[tag.start() : None if end is None else end.start()]
-            depth = len(opened)
+            depth = len(open_tags)
     return None

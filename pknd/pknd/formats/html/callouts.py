@@ -12,28 +12,34 @@ from markdown_it.token import Token
 from mdit_py_plugins.admon import admon_plugin
 
 from pknd.formats.capture.syntax.blocks import FENCE
-from pknd.formats.capture.syntax.extensions import COLONS, DIAGRAM, TONES
+from pknd.formats.capture.syntax.extensions import CALLOUT_TONES, COLON_CALLOUT, COLON_DIAGRAM
 
-_QUOTED = re.compile(r"\[!([\w-]+)(?:\|[^\]\n]*)?\]([+-]?)(.*)\n?")
-_HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
-_HINT_END = re.compile(r"\{% *endhint *%\}$")
-_CLASS = re.compile(r"(?:^|\s)\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
+_QUOTE_CALLOUT = re.compile(r"\[!([\w-]+)(?:\|[^\]\n]*)?\]([+-]?)(.*)\n?")
+_GITBOOK_HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
+_GITBOOK_HINT_END = re.compile(r"\{% *endhint *%\}$")
+_CALLOUT_CLASS = re.compile(
+    r"(?:^|\s)\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$"
+)
 _FENCE = re.compile(FENCE)
-_FOLDS = {"???": "-", "???+": "+"}
+_FOLD_STATES = {"???": "-", "???+": "+"}
 
 
 def callouts_plugin(markdown: MarkdownIt) -> None:
     markdown.use(admon_plugin)
-    markdown.block.ruler.before("fence", "callout", _fenced, {"alt": ["paragraph", "blockquote", "list"]})
-    markdown.block.ruler.before("fence", "diagram", _diagram, {"alt": ["paragraph", "blockquote", "list"]})
-    markdown.core.ruler.before("inline", "callouts", _callouts)
+    markdown.block.ruler.before(
+        "fence", "callout", _parse_fenced_callout, {"alt": ["paragraph", "blockquote", "list"]}
+    )
+    markdown.block.ruler.before(
+        "fence", "diagram", _parse_diagram, {"alt": ["paragraph", "blockquote", "list"]}
+    )
+    markdown.core.ruler.before("inline", "callouts", _unify_callouts)
 
 
-def _diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+def _parse_diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a diagram between `::: mermaid` and `:::`, as Azure DevOps writes it."""
-    if state.is_code_block(line) or not DIAGRAM.fullmatch(_line(state, line)):
+    if state.is_code_block(line) or not COLON_DIAGRAM.fullmatch(_line_text(state, line)):
         return False
-    if (last := _last_line(state, line, end, is_hint=False)) is None:
+    if (last := _find_closing_line(state, line, end, is_hint=False)) is None:
         return False
     if not silent:
         fence = state.push("fence", "code", 0)
@@ -42,16 +48,19 @@ def _diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     return True
 
 
-def _fenced(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a callout between `:::tip` and `:::`, or between `{% hint %}` and `{% endhint %}`."""
-    text = _line(state, line)
-    if hint := _HINT.fullmatch(text):
+    text = _line_text(state, line)
+    if hint := _GITBOOK_HINT.fullmatch(text):
         kind, title = hint[1] or "info", ""
-    elif (colons := COLONS.fullmatch(text)) and colons[1].lower() in TONES:
+    elif (colons := COLON_CALLOUT.fullmatch(text)) and colons[1].lower() in CALLOUT_TONES:
         kind, title = colons[1], colons[2] or colons[3] or ""
     else:
         return False
-    if state.is_code_block(line) or (last := _last_line(state, line, end, is_hint=bool(hint))) is None:
+    if (
+        state.is_code_block(line)
+        or (last := _find_closing_line(state, line, end, is_hint=bool(hint))) is None
+    ):
         return False
     if silent:
         return True
@@ -59,27 +68,27 @@ def _fenced(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     opening.meta, opening.content = {"tag": kind}, title
     opening.markup = "???" if kind in ("details", "spoiler") else ""
     if hint:
-        _beside_tag(state, hint[2])
+        _add_text_beside_tag(state, hint[2])
     line_max, state.lineMax = state.lineMax, last
     state.md.block.tokenize(state, line + 1, last)
     if hint and last > line:
-        _beside_tag(state, _line(state, last))
+        _add_text_beside_tag(state, _line_text(state, last))
     state.push("admonition_close", "", -1)
     state.lineMax, state.line = line_max, last + 1
     return True
 
 
-def _beside_tag(state: StateBlock, text: str) -> None:
+def _add_text_beside_tag(state: StateBlock, text: str) -> None:
     """Keep the words that share a line with a tag of GitBook."""
-    if words := _HINT_END.sub("", text).strip():
-        state.tokens += _block("p", words)
+    if content := _GITBOOK_HINT_END.sub("", text).strip():
+        state.tokens += _block_tokens("p", content)
 
 
-def _last_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int | None:
+def _find_closing_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int | None:
     """Find the line that closes a callout, past code and other callouts within it."""
     depth, fence = 0, ""
     for line in range(first, end):
-        text = _line(state, line)
+        text = _line_text(state, line)
         if text and state.sCount[line] < min(state.blkIndent, state.sCount[first]):
             break
         if fence:
@@ -87,7 +96,7 @@ def _last_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int
         elif code := _FENCE.match(text):
             fence = code[0]
         elif is_hint:
-            depth += bool(_HINT.match(text)) - bool(_HINT_END.search(text))
+            depth += bool(_GITBOOK_HINT.match(text)) - bool(_GITBOOK_HINT_END.search(text))
         elif text.startswith(":::"):
             depth += 1 if text.strip(":") else -1
         if depth == 0:
@@ -95,48 +104,60 @@ def _last_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int
     return None
 
 
-def _line(state: StateBlock, line: int) -> str:
+def _line_text(state: StateBlock, line: int) -> str:
     return state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
 
 
-def _callouts(state: StateCore) -> None:
+def _unify_callouts(state: StateCore) -> None:
     """Give the callouts of all dialects the same elements."""
-    tokens, at = state.tokens, 0
-    opened: list[Token] = []
-    while at < len(tokens):
-        token = tokens[at]
-        at += 1
+    tokens, index = state.tokens, 0
+    open_tokens: list[Token] = []
+    while index < len(tokens):
+        token = tokens[index]
+        index += 1
         if token.type == "admonition_open":
-            opened.append(token)
-            old_title = 3 if tokens[at].type == "admonition_title_open" else 0
-            fold = _FOLDS.get(token.markup, "")
-            tokens[at : at + old_title] = _open(token, token.meta["tag"], token.content.strip('"'), fold)
+            open_tokens.append(token)
+            old_title_length = 3 if tokens[index].type == "admonition_title_open" else 0
+            fold = _FOLD_STATES.get(token.markup, "")
+            tokens[index : index + old_title_length] = _open_callout(
+                token, token.meta["tag"], token.content.strip('"'), fold
+            )
         elif token.type == "blockquote_open":
-            opened.append(token)
-            if tokens[at].type == "paragraph_open" and (found := _QUOTED.match(tokens[at + 1].content)):
-                rest = tokens[at + 1].content = tokens[at + 1].content[found.end() :]
-                tokens[at : at + (0 if rest else 3)] = _open(token, found[1], found[3].strip(), found[2])
+            open_tokens.append(token)
+            if tokens[index].type == "paragraph_open" and (
+                match := _QUOTE_CALLOUT.match(tokens[index + 1].content)
+            ):
+                rest = tokens[index + 1].content = tokens[index + 1].content[match.end() :]
+                tokens[index : index + (0 if rest else 3)] = _open_callout(
+                    token, match[1], match[3].strip(), match[2]
+                )
         elif token.type in ("admonition_close", "blockquote_close"):
-            first = opened.pop()
-            token.tag = first.tag
-            last = next(tokens[to] for to in range(at - 1, -1, -1) if tokens[to].nesting >= 0)
+            opening = open_tokens.pop()
+            token.tag = opening.tag
+            last = next(
+                tokens[earlier] for earlier in range(index - 1, -1, -1) if tokens[earlier].nesting >= 0
+            )
             # Wiki.js and Jekyll end a quotation with its class.
-            if not first.attrs and last.type == "inline" and (found := _CLASS.search(last.content[-40:])):
-                last.content = last.content.removesuffix(found[0])
-                first.meta["title"] = _open(first, found[1] or found[2], "", "")
-    state.tokens = [one for token in tokens for one in (token, *token.meta.pop("title", ()))]
+            if (
+                not opening.attrs
+                and last.type == "inline"
+                and (match := _CALLOUT_CLASS.search(last.content[-40:]))
+            ):
+                last.content = last.content.removesuffix(match[0])
+                opening.meta["title"] = _open_callout(opening, match[1] or match[2], "", "")
+    state.tokens = [part for token in tokens for part in (token, *token.meta.pop("title", ()))]
 
 
-def _open(token: Token, kind: str, title: str, fold: str) -> list[Token]:
+def _open_callout(token: Token, kind: str, title: str, fold: str) -> list[Token]:
     """Make a token open a callout, and return its title. With `fold` "-" it begins closed, with "+" open."""
-    tone, name = TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
+    tone, name = CALLOUT_TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
     token.tag = "details" if fold else "blockquote"
     token.attrs = {"class": f"callout callout-{tone}", **({"open": ""} if fold == "+" else {})}
     # Colour alone would not tell every reader that this is a warning.
     label = f"<small>{name}</small> " if title and tone != "note" and name not in title.title() else ""
-    return _block("summary" if fold else "p", f"{label}<strong>{title or name}</strong>")
+    return _block_tokens("summary" if fold else "p", f"{label}<strong>{title or name}</strong>")
 
 
-def _block(tag: str, words: str) -> list[Token]:
-    text = Token("inline", "", 0, content=words, children=[])
-    return [Token("callout_open", tag, 1, block=True), text, Token("callout_close", tag, -1, block=True)]
+def _block_tokens(tag: str, content: str) -> list[Token]:
+    inline = Token("inline", "", 0, content=content, children=[])
+    return [Token("callout_open", tag, 1, block=True), inline, Token("callout_close", tag, -1, block=True)]

@@ -16,12 +16,12 @@ from markdown_it.token import Token
 
 from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, ConflictBlock, find_conflicts, split_lines
 from pknd.base.prefixes import common_prefix
-from pknd.formats.html.wordings import NOTHING, as_written, frame
+from pknd.formats.html.conflict_frames import EMPTY_WORDING_HTML, conflict_frame, render_verbatim
 
 _Line = tuple[str, int]
 """A line to parse, and its number in the text. Tasks are found by that number."""
-_ADDED = -1
-_PLACE = re.compile(r"<!--\0([0-9]+)-->")
+_NO_LINE_NUMBER = -1
+_PLACEHOLDER = re.compile(r"<!--\0([0-9]+)-->")
 """Stand-in for a conflict. The parser has replaced each NUL of the text."""
 _INDENT = re.compile(r"[ \t>]*")
 _BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
@@ -30,11 +30,13 @@ _HEAD_LINES = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
 
 
 def conflicts_plugin(markdown: MarkdownIt) -> None:
-    markdown.core.ruler.at("block", _blocks)
-    markdown.block.ruler.before("blockquote", "stray_mark", _stray_mark, {"alt": ["paragraph", "blockquote"]})
+    markdown.core.ruler.at("block", _parse_blocks)
+    markdown.block.ruler.before(
+        "blockquote", "stray_mark", _parse_stray_mark, {"alt": ["paragraph", "blockquote"]}
+    )
 
 
-def _stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+def _parse_stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a mark whose fellows were deleted."""
     mark = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]]
     if mark in (BEGIN_MARKER, END_MARKER) and not silent:
@@ -43,128 +45,150 @@ def _stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     return mark in (BEGIN_MARKER, END_MARKER)
 
 
-def _blocks(state: StateCore) -> None:
+def _parse_blocks(state: StateCore) -> None:
     lines = split_lines(state.src) if BEGIN_MARKER in state.src and not state.inlineMode else []
-    if not (places := find_conflicts(lines)):
+    if not (conflicts := find_conflicts(lines)):
         block(state)
         return
-    mark = state.env.get("tasks", "")
-    around, wordings = _parted(state.md, lines, places)
-    placed = 0
-    for token in _parsed(state, around):
-        parts = _PLACE.split(token.content) if token.type == "html_block" else []
+    task_mark = state.env.get("tasks", "")
+    outer_lines, wordings = _split_at_conflicts(state.md, lines, conflicts)
+    rendered_count = 0
+    for token in _parse_lines(state, outer_lines):
+        parts = _PLACEHOLDER.split(token.content) if token.type == "html_block" else []
         if len(parts) < 2:
             state.tokens.append(token)
             continue
-        state.tokens.append(_html(parts[0]))
-        for number, behind in zip(map(int, parts[1::2]), parts[2::2], strict=True):
-            first, *others = frame(places[number], mark)
-            state.tokens.append(_html(first))
+        state.tokens.append(_html_token(parts[0]))
+        for number, trailing_html in zip(map(int, parts[1::2]), parts[2::2], strict=True):
+            first, *others = conflict_frame(conflicts[number], task_mark)
+            state.tokens.append(_html_token(first))
             for wording, end in zip(wordings[number], others, strict=True):
-                state.tokens += [*_wording(state, wording), _html(end)]
-            state.tokens.append(_html(behind))
-            placed += 1
-    if placed < len(places):
+                state.tokens += [*_parse_wording(state, wording), _html_token(end)]
+            state.tokens.append(_html_token(trailing_html))
+            rendered_count += 1
+    if rendered_count < len(conflicts):
         # Some construct has swallowed a conflict, and no wording may be hidden.
-        state.tokens[:] = [_html(as_written(state.src, mark))]
+        state.tokens[:] = [_html_token(render_verbatim(state.src, task_mark))]
 
 
-def _parted(
-    markdown: MarkdownIt, lines: Sequence[str], places: Sequence[ConflictBlock]
+def _split_at_conflicts(
+    markdown: MarkdownIt, lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[_Line], list[list[list[_Line]]]]:
     """Part a text into the lines around its conflicts, with stand-ins, and the lines of each wording."""
-    sample, spans = _sample(lines, places)
+    sample, spans = _sample_text(lines, conflicts)
     tokens = list[Token]()
     markdown.block.parse("".join(sample), markdown, {}, tokens)
-    within = {at: one for one in tokens if one.type in _HEAD_LINES and one.map for at in range(*one.map)[1:]}
-    around, wordings, done = list[_Line](), [], 0
-    for number, (place, (begin, end)) in enumerate(zip(places, spans, strict=True)):
-        before, after = within.get(begin), within.get(end)
-        head = _head(sample, before, begin)
-        written = [lines[at] for one in place.wordings for at in one if lines[at].strip()]
-        indent = common_prefix(*map(_indent, head[:1] or written))
-        if any(one.type == "code_block" for one in filter(None, (before, after))):
+    block_by_line = {
+        index: token
+        for token in tokens
+        if token.type in _HEAD_LINES and token.map
+        for index in range(*token.map)[1:]
+    }
+    outer_lines, wordings, next_line = list[_Line](), [], 0
+    for number, (conflict, (begin, end)) in enumerate(zip(conflicts, spans, strict=True)):
+        start_block, end_block = block_by_line.get(begin), block_by_line.get(end)
+        head = _reopening_lines(sample, start_block, begin)
+        nonblank_lines = [
+            lines[index] for wording in conflict.wordings for index in wording if lines[index].strip()
+        ]
+        indent = common_prefix(*map(_indent_of, head[:1] or nonblank_lines))
+        if any(token.type == "code_block" for token in filter(None, (start_block, end_block))):
             indent = ""
-        around += [(lines[at], at) for at in range(done, place.begin)]
-        closing = [f"{indent}{before.markup}\n"] if before and before.type in ("fence", "math_block") else []
+        outer_lines += [(lines[index], index) for index in range(next_line, conflict.begin)]
+        closing = (
+            [f"{indent}{start_block.markup}\n"]
+            if start_block and start_block.type in ("fence", "math_block")
+            else []
+        )
         added = (
             *closing,
             f"{indent}<!--\0{number}-->\n",
-            *_items(sample, tokens, begin, end),
-            *_head(sample, after, end),
+            *_reopen_list_items(sample, tokens, begin, end),
+            *_reopening_lines(sample, end_block, end),
         )
-        around += [(one, _ADDED) for one in added]
+        outer_lines += [(line, _NO_LINE_NUMBER) for line in added]
         wordings.append(
             [
-                [(line.removeprefix(indent), at) for line, at in _between(head, lines, one, closing, after)]
-                for one in place.wordings
+                [
+                    (line.removeprefix(indent), index)
+                    for line, index in _wording_lines(head, lines, wording, closing, end_block)
+                ]
+                for wording in conflict.wordings
             ]
         )
-        done = place.end
-    return around + [(lines[at], at) for at in range(done, len(lines))], wordings
+        next_line = conflict.end
+    return outer_lines + [(lines[index], index) for index in range(next_line, len(lines))], wordings
 
 
-def _between(
-    head: Sequence[str], lines: Sequence[str], wording: Sequence[int], closing: list[str], after: Token | None
+def _wording_lines(
+    head: Sequence[str],
+    lines: Sequence[str],
+    wording: Sequence[int],
+    closing: list[str],
+    end_block: Token | None,
 ) -> list[_Line]:
-    if not any(lines[at].strip() for at in wording):
+    if not any(lines[index].strip() for index in wording):
         return []
     # Code ends by itself, and a formula does not.
-    end = closing if after is not None and after.type == "math_block" else []
+    end = closing if end_block is not None and end_block.type == "math_block" else []
     return [
-        *((one, _ADDED) for one in head),
-        *((lines[at], at) for at in wording),
-        *((one, _ADDED) for one in end),
+        *((line, _NO_LINE_NUMBER) for line in head),
+        *((lines[index], index) for index in wording),
+        *((line, _NO_LINE_NUMBER) for line in end),
     ]
 
 
-def _sample(lines: Sequence[str], places: Sequence[ConflictBlock]) -> tuple[list[str], list[tuple[int, int]]]:
+def _sample_text(
+    lines: Sequence[str], conflicts: Sequence[ConflictBlock]
+) -> tuple[list[str], list[tuple[int, int]]]:
     """Make a text with one wording in each place, which shows the blocks. Also return where each one lies."""
-    sample, spans, done = list[str](), [], 0
-    for place in places:
-        sample += lines[done : place.begin]
-        wording = max(place.wordings, key=len)
+    sample, spans, next_line = list[str](), [], 0
+    for conflict in conflicts:
+        sample += lines[next_line : conflict.begin]
+        wording = max(conflict.wordings, key=len)
         spans.append((len(sample), len(sample) + len(wording)))
-        sample += [lines[at] for at in wording]
-        done = place.end
-    return sample + list(lines[done:]), spans
+        sample += [lines[index] for index in wording]
+        next_line = conflict.end
+    return sample + list(lines[next_line:]), spans
 
 
-def _head(sample: Sequence[str], token: Token | None, until: int) -> list[str]:
+def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> list[str]:
     """Return the lines that open a block again."""
     if token is None or token.map is None:
         return []
     head = list(sample[token.map[0] : min(token.map[0] + _HEAD_LINES[token.type], until)])
     if token.type == "fence":
         # Its line may begin an item of a list.
-        lead, fence, rest = head[0].partition(token.markup)
-        return [re.sub(r"[^\s>]", " ", lead) + fence + rest]
+        prefix, fence, rest = head[0].partition(token.markup)
+        return [re.sub(r"[^\s>]", " ", prefix) + fence + rest]
     return head
 
 
-def _items(sample: Sequence[str], tokens: Sequence[Token], begin: int, end: int) -> list[str]:
+def _reopen_list_items(sample: Sequence[str], tokens: Sequence[Token], begin: int, end: int) -> list[str]:
     """Return lines that open again the items of lists that begin within a conflict and go on behind it."""
-    spans = (one.map for one in tokens if one.type == "list_item_open" and one.map)
-    firsts = (first for first, last in spans if begin <= first < end and "".join(sample[end:last]).strip())
-    return [f"{found[0]}…\n" for at in firsts if (found := _BULLET.match(sample[at]))]
+    spans = (token.map for token in tokens if token.type == "list_item_open" and token.map)
+    first_lines = (
+        first for first, last in spans if begin <= first < end and "".join(sample[end:last]).strip()
+    )
+    return [f"{match[0]}…\n" for index in first_lines if (match := _BULLET.match(sample[index]))]
 
 
-def _indent(line: str) -> str:
-    found = _INDENT.match(line)
-    return found[0] if found else ""
+def _indent_of(line: str) -> str:
+    match = _INDENT.match(line)
+    return match[0] if match else ""
 
 
-def _wording(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
+def _parse_wording(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
     if not lines:
-        return [_html(NOTHING)]
-    tokens = _parsed(state, lines)
+        return [_html_token(EMPTY_WORDING_HTML)]
+    tokens = _parse_lines(state, lines)
     # The definition of a link or footnote would show nothing here.
     if not tokens or tokens[0].type in ("front_matter", "footnote_reference_open"):
-        return [*tokens, _html(as_written("".join(line for line, _ in lines)))]
+        return [*tokens, _html_token(render_verbatim("".join(line for line, _ in lines)))]
     return tokens
 
 
-def _parsed(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
+def _parse_lines(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
     tokens = list[Token]()
     state.md.block.parse("".join(line for line, _ in lines), state.md, state.env, tokens)
     for token in tokens:
@@ -173,5 +197,5 @@ def _parsed(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
     return tokens
 
 
-def _html(content: str) -> Token:
+def _html_token(content: str) -> Token:
     return Token("html_block", "", 0, content=content, block=True)

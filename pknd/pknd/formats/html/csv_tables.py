@@ -13,39 +13,45 @@ MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Limits of the table. A browser takes seconds for a larger one."""
 _SEPARATORS = "\t;,|"
 """If two fit equally, the first counts: a file with semicolons often has decimal commas."""
-_STATED = re.compile(r'"?sep=(.)"?\r?\n')
+_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n')
 _SAMPLE_ROWS = 50
 
 
-def csv_table(text: str, *, is_whole: bool = True) -> str | None:
+def csv_table(text: str, *, is_complete: bool = True) -> str | None:
     """Write a table as HTML; None if the text is none."""
     text = text.removeprefix("\ufeff")
-    stated = _STATED.match(text)
-    text = text[stated.end() :] if stated else text
+    declaration = _SEPARATOR_LINE.match(text)
+    text = text[declaration.end() :] if declaration else text
     try:
-        separator = stated[1] if stated else max(_SEPARATORS, key=lambda one: _fit(text, one))
+        separator = (
+            declaration[1]
+            if declaration
+            else max(_SEPARATORS, key=lambda candidate: _score_separator(text, candidate))
+        )
         rows = [row for row in csv.reader(io.StringIO(text, newline=""), delimiter=separator) if any(row)]
     except (csv.Error, ValueError):
         return None
-    if not (rows := rows if is_whole else rows[:-1]):
+    if not (rows := rows if is_complete else rows[:-1]):
         return None
     columns = max(map(len, rows))
     width = min(columns, MAX_COLUMNS)
-    shown = rows[: min(MAX_ROWS, MAX_CELLS // width)]
+    shown_rows = rows[: min(MAX_ROWS, MAX_CELLS // width)]
     has_head = len(rows) > 1 and not any(cell[:1].isdigit() for cell in rows[0])
     lines = []
-    for number, row in enumerate(shown):
+    for number, row in enumerate(shown_rows):
         tag, cells = "th" if has_head and not number else "td", [*row, *[""] * width][:width]
         texts = (html.escape(cell).replace("\n", "<br>") for cell in cells)
-        lines.append(f"<tr>{''.join(f'<{tag}>{one}</{tag}>' for one in texts)}</tr>")
-    parts = [f"{len(shown):,} of {len(rows):,} rows"] if len(shown) < len(rows) and is_whole else []
-    parts += [] if is_whole else [f"{len(shown):,} rows"]
-    parts += [f"{width} of {columns:,} columns"] if width < columns else []
-    note = f"<p><em>The table shows the first {' and '.join(parts)}. Save the file to see all.</em></p>"
-    return f"{note if parts else ''}<table>{''.join(lines)}</table>"
+        lines.append(f"<tr>{''.join(f'<{tag}>{cell_html}</{tag}>' for cell_html in texts)}</tr>")
+    counts = (
+        [f"{len(shown_rows):,} of {len(rows):,} rows"] if len(shown_rows) < len(rows) and is_complete else []
+    )
+    counts += [] if is_complete else [f"{len(shown_rows):,} rows"]
+    counts += [f"{width} of {columns:,} columns"] if width < columns else []
+    note = f"<p><em>The table shows the first {' and '.join(counts)}. Save the file to see all.</em></p>"
+    return f"{note if counts else ''}<table>{''.join(lines)}</table>"
 
 
-def _fit(text: str, separator: str) -> int:
+def _score_separator(text: str, separator: str) -> int:
     """Count the first rows that a separator divides into the same number of cells."""
     rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLE_ROWS)
     try:

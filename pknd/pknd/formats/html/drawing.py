@@ -14,10 +14,10 @@ from lxml import etree
 from pkn_system import system
 from pknd.base.worker import Pipes
 
-_MEMORY_BYTES = 512 * 1024 * 1024
+_MAX_MEMORY_BYTES = 512 * 1024 * 1024
 _DARK_THEME = re.compile(r"""(\btheme["']?\s*:\s*["']?)[\w-]*dark[\w-]*""")
-_CLICKABLE = re.compile(r"^[ \t]*(?:graph|flowchart|classDiagram|stateDiagram)\b", re.MULTILINE)
-_CLICK = re.compile(
+_CLICKABLE_DIAGRAM = re.compile(r"^[ \t]*(?:graph|flowchart|classDiagram|stateDiagram)\b", re.MULTILINE)
+_CLICK_STATEMENT = re.compile(
     r"""(?:^|(?<=;))[ \t]*(?:click|link|callback) +[\w.`"-]+ +(?=["\w])(?>"[^"\n]*"|[^;\n])*+;?""",
     re.MULTILINE,
 )
@@ -25,13 +25,13 @@ _CLICK = re.compile(
 
 def draw(source: str) -> bytes:
     """Draw a diagram for white paper, at its natural size. Dark themes invert it, which keeps contrasts."""
-    if _CLICKABLE.search(source):
+    if _CLICKABLE_DIAGRAM.search(source):
         # A picture has no links, and mmdr draws the words of a linked box in the corner.
-        source = _CLICK.sub("", source)
-    drawn = mmdr.render(_DARK_THEME.sub(r"\1default", source)).svg()
-    svg = etree.fromstring(drawn.encode(), etree.XMLParser(resolve_entities=False))
-    if box := svg.get("viewBox", "").replace(",", " ").split():
-        for name, length in zip(("width", "height"), box[2:], strict=True):
+        source = _CLICK_STATEMENT.sub("", source)
+    svg_text = mmdr.render(_DARK_THEME.sub(r"\1default", source)).svg()
+    svg = etree.fromstring(svg_text.encode(), etree.XMLParser(resolve_entities=False))
+    if view_box := svg.get("viewBox", "").replace(",", " ").split():
+        for name, length in zip(("width", "height"), view_box[2:], strict=True):
             svg.set(name, str(math.ceil(float(length))))
     svg.set("style", "background: white")
     # As a picture it loads nothing anyway. A reader may also open it by itself.
@@ -39,7 +39,7 @@ def draw(source: str) -> bytes:
     return bytes(etree.tostring(svg, encoding="utf-8"))
 
 
-def _answer(request: bytes) -> bytes:
+def _answer_request(request: bytes) -> bytes:
     try:
         return draw(request.decode())
     except (ValueError, etree.XMLSyntaxError) as error:
@@ -50,5 +50,5 @@ if __name__ == "__main__":
     pipes = Pipes.to_daemon()
     # The first drawing loads what later ones need.
     draw("graph TD; a-->b")
-    system.confine(_MEMORY_BYTES)
-    pipes.serve(_answer)
+    system.confine(_MAX_MEMORY_BYTES)
+    pipes.serve(_answer_request)

@@ -11,38 +11,40 @@ from markupsafe import Markup
 from pknd.formats.capture.syntax.entities import unescape
 
 _MAX_HEADINGS = 200
-_LEVELS = 3
+_MAX_LEVELS = 3
 _MAX_HEADING_CHARS = 120
-_ENTRY = Markup('<li data-depth="{}"><a href="#{}" dir="auto">{}</a></li>')
+_ENTRY_HTML = Markup('<li data-depth="{}"><a href="#{}" dir="auto">{}</a></li>')
 # Cleaning has written each tag in one way. A heading ends at the next one, which keeps the search linear.
 _HEADING = re.compile(r'<h([1-6])\b[^<>]*? id="([^"<>]+)"[^<>]*>(.*?)(?=</?h[1-6])', re.DOTALL)
-_NO_WORDS = re.compile(r"<[^<>]*>")
+_TAG = re.compile(r"<[^<>]*>")
 
 
 class Heading(NamedTuple):
     depth: int
     anchor: str
-    words: str
+    text: str
 
 
-def outline(cleaned: str | None) -> list[Heading]:
+def outline(sanitized: str | None) -> list[Heading]:
     """List the headings of the highest levels that a text uses; none unless there are several."""
-    found = [
-        (one[1], unescape(one[2]), words)
-        for one in islice(_HEADING.finditer(str(cleaned or "")), _MAX_HEADINGS)
-        if (words := unescape(_NO_WORDS.sub("", one[3])).strip())
+    all_headings = [
+        (match[1], unescape(match[2]), text)
+        for match in islice(_HEADING.finditer(str(sanitized or "")), _MAX_HEADINGS)
+        if (text := unescape(_TAG.sub("", match[3])).strip())
     ]
-    levels = sorted({level for level, _, _ in found})[:_LEVELS]
-    headings = [Heading(levels.index(level), name, words) for level, name, words in found if level in levels]
+    levels = sorted({level for level, _, _ in all_headings})[:_MAX_LEVELS]
+    headings = [
+        Heading(levels.index(level), name, text) for level, name, text in all_headings if level in levels
+    ]
     return headings if len(headings) > 1 else []
 
 
-def contents(cleaned: str | None) -> Markup | None:
+def table_of_contents(sanitized: str | None) -> Markup | None:
     """Write the outline of a text as a list of links."""
     entries = [
-        _ENTRY.format(
-            depth, anchor, words if len(words) <= _MAX_HEADING_CHARS else f"{words[:_MAX_HEADING_CHARS]}…"
+        _ENTRY_HTML.format(
+            depth, anchor, text if len(text) <= _MAX_HEADING_CHARS else f"{text[:_MAX_HEADING_CHARS]}…"
         )
-        for depth, anchor, words in outline(cleaned)
+        for depth, anchor, text in outline(sanitized)
     ]
     return Markup("<ol>{}</ol>").format(Markup().join(entries)) if entries else None

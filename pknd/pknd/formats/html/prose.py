@@ -11,55 +11,57 @@ from markdown_it.rules_inline import StateInline, emphasis, html_inline, striket
 
 from pknd.formats.capture.syntax.elements import closed_elements, is_markup
 
-_ANGLE = re.compile(r"<(svg|math)\b.*?(?:</\1>|\Z)|<(?!/?[a-z]+:[a-z])", re.DOTALL)
+_ANGLE_BRACKET = re.compile(r"<(svg|math)\b.*?(?:</\1>|\Z)|<(?!/?[a-z]+:[a-z])", re.DOTALL)
 """Drawings and formulas have many more elements, and Word writes some with a prefix, such as `<o:p>`."""
-_EAST_ASIAN = re.compile(
+_EAST_ASIAN_CHAR = re.compile(
     "[\u1100-\u11ff\u2e80-\ua4cf\uac00-\ud7ff\uf900-\ufaff\ufe30-\ufe6f\uff00-\uffee\U00020000-\U0003fffd]"
 )
 
 
 def prose_plugin(markdown: MarkdownIt) -> None:
-    markdown.core.ruler.before("block", "closed_elements", _note_closed)
-    markdown.block.ruler.at("html_block", _html_block, {"alt": ["paragraph", "reference", "blockquote"]})
-    markdown.inline.ruler.at("html_inline", _html_inline)
-    markdown.inline.ruler.before("strikethrough", "east_asian_emphasis", _emphasis)
+    markdown.core.ruler.before("block", "closed_elements", _record_closed_elements)
+    markdown.block.ruler.at(
+        "html_block", _parse_html_block, {"alt": ["paragraph", "reference", "blockquote"]}
+    )
+    markdown.inline.ruler.at("html_inline", _parse_html_inline)
+    markdown.inline.ruler.before("strikethrough", "east_asian_emphasis", _parse_east_asian_emphasis)
 
 
-def _note_closed(state: StateCore) -> None:
+def _record_closed_elements(state: StateCore) -> None:
     state.env["closed"] = closed_elements(state.src)
 
 
-def _html_block(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+def _parse_html_block(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     closed = state.env.get("closed", frozenset())
     begin = state.bMarks[line] + state.tShift[line]
     if not (is_markup(state.src, begin, closed) and html_block(state, line, end, silent)):
         return False
     if not silent:
         block = state.tokens[-1]
-        block.content = _ANGLE.sub(
+        block.content = _ANGLE_BRACKET.sub(
             lambda angle: angle[0] if angle[1] or is_markup(angle.string, angle.start(), closed) else "&lt;",
             block.content,
         )
     return True
 
 
-def _html_inline(state: StateInline, silent: bool) -> bool:
+def _parse_html_inline(state: StateInline, silent: bool) -> bool:
     return is_markup(state.src, state.pos, state.env["closed"]) and html_inline(state, silent)
 
 
-def _emphasis(state: StateInline, silent: bool) -> bool:
+def _parse_east_asian_emphasis(state: StateInline, silent: bool) -> bool:
     """Let `*` and `~~` open and close beside punctuation, where a script puts no space behind that.
 
     The package mdit-py-cjk-friendly leaves out Korean, and patches the parser's classes.
     """
-    begin, known = state.pos, len(state.delimiters)
+    begin, old_count = state.pos, len(state.delimiters)
     if state.src[begin] not in "*~":
         return False
     if not (emphasis.tokenize(state, silent) or strikethrough.tokenize(state, silent)):
         return False
     before = state.src[max(begin - 1, 0) : begin]
     after = state.src[state.pos : min(state.pos + 1, state.posMax)]
-    if _EAST_ASIAN.search(before + after):
-        for delimiter in state.delimiters[known:]:
+    if _EAST_ASIAN_CHAR.search(before + after):
+        for delimiter in state.delimiters[old_count:]:
             delimiter.open, delimiter.close = bool(after.strip()), bool(before.strip())
     return True

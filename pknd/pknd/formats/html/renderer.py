@@ -15,88 +15,98 @@ from pknd.base.memo import Slot
 from pknd.base.version import VERSION
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.capture.syntax.html import without_hidden
-from pknd.formats.html.diagrams import Diagrams
-from pknd.formats.html.wordings import as_written, framed
+from pknd.formats.html.conflict_frames import render_verbatim, render_with_frames
+from pknd.formats.html.diagrams import DiagramRenderer
 
-SECONDS = 3.0
-_USUAL_CHARS, _MAX_TIMEOUT_FACTOR = 50_000, 3
+TIMEOUT_SECONDS = 3.0
+_CHARS_PER_TIMEOUT, _MAX_TIMEOUT_FACTOR = 50_000, 3
 """A longer text gets more time, so that a busy machine still shows a long manual."""
-_START_SECONDS = 30.0
+_START_TIMEOUT_SECONDS = 30.0
 """A busy machine takes seconds to load the libraries. That is not the fault of the text."""
-_UNDRAWN = '<div class="diagram-source">'
-_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugins mmdr nh3 pygments"
-_FOLDERS = ("formats/html", "formats/capture/syntax", "library/links", "faces/web/pages", "faces/web/common")
+_UNDRAWN_DIAGRAM = '<div class="diagram-source">'
+_RENDERING_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugins mmdr nh3 pygments"
+_RENDERING_FOLDERS = (
+    "formats/html",
+    "formats/capture/syntax",
+    "library/links",
+    "faces/web/pages",
+    "faces/web/common",
+)
 
 
-class Makeshift(str):
+class FallbackHtml(str):
     """HTML that may have lacked only time, and must not be kept."""
 
 
 @cache
-def program_stamp() -> tuple[str, int]:
+def renderer_fingerprint() -> tuple[str, int]:
     """Tell this installation from any that may render or clean otherwise. The first call blocks."""
-    files = [file for folder in _FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")]
-    files += [Path(spec.origin) for spec in map(find_spec, _LIBRARIES.split()) if spec and spec.origin]
-    return VERSION, sum(about.st_mtime_ns + about.st_size for about in map(Path.stat, files))
+    files = [
+        file for folder in _RENDERING_FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")
+    ]
+    files += [
+        Path(spec.origin) for spec in map(find_spec, _RENDERING_LIBRARIES.split()) if spec and spec.origin
+    ]
+    return VERSION, sum(stat.st_mtime_ns + stat.st_size for stat in map(Path.stat, files))
 
 
 class Renderer:
     """The process that renders. It begins with the first text, and again after one that took too long."""
 
-    def __init__(self, *, seconds: float = SECONDS, idle_seconds: float = math.inf) -> None:
+    def __init__(self, *, seconds: float = TIMEOUT_SECONDS, idle_seconds: float = math.inf) -> None:
         self._worker = Worker(
             "pknd.formats.html.rendering",
             seconds=seconds,
-            start_seconds=_START_SECONDS,
+            start_seconds=_START_TIMEOUT_SECONDS,
             idle_seconds=idle_seconds,
         )
-        self._diagrams = Diagrams(seconds=seconds, start_seconds=_START_SECONDS)
+        self._diagrams = DiagramRenderer(seconds=seconds, start_seconds=_START_TIMEOUT_SECONDS)
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
-    async def text(
+    async def render_text(
         self,
         text: str,
         media_type: str | None,
         title: str = "",
         *,
-        tasks: str = "",
+        task_mark: str = "",
         slot: Slot[str] | None = None,
     ) -> str:
         """Render a text of any format as HTML that is not clean yet."""
         if media_type == "text/markdown":
-            return await self.markdown(text, title, tasks=tasks, slot=slot)
+            return await self.render_markdown(text, title, task_mark=task_mark, slot=slot)
         if media_type == "text/html":
-            return await asyncio.to_thread(framed, text, without_hidden, tasks)
-        return await asyncio.to_thread(as_written, text, tasks)
+            return await asyncio.to_thread(render_with_frames, text, without_hidden, task_mark)
+        return await asyncio.to_thread(render_verbatim, text, task_mark)
 
-    async def markdown(
-        self, text: str, title: str = "", *, tasks: str = "", slot: Slot[str] | None = None
+    async def render_markdown(
+        self, text: str, title: str = "", *, task_mark: str = "", slot: Slot[str] | None = None
     ) -> str:
         """Render a Markdown text, without a first heading that only repeats the title.
 
         A text that takes too long is returned as it was written, in HTML that says so by its looks.
-        With `tasks`, the value of each checkbox is that word, a dash and the number of its line.
+        With `task_mark`, the value of each checkbox is that word, a dash and the number of its line.
         Conflicts then have room for buttons. `slot` keeps the result, unless it lacked only time.
         """
         if slot is not None and slot.value is not None:
             return slot.value
-        reply = self._thread.submit(self._render, text, title, tasks)
+        reply = self._thread.submit(self._render, text, title, task_mark)
         try:
             markup = await asyncio.wrap_future(reply)
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
-            return Makeshift(await asyncio.to_thread(as_written, text, tasks))
-        if _UNDRAWN in markup:
-            return Makeshift(markup)
+            return FallbackHtml(await asyncio.to_thread(render_verbatim, text, task_mark))
+        if _UNDRAWN_DIAGRAM in markup:
+            return FallbackHtml(markup)
         return markup if slot is None else slot.keep(markup, len(text) + len(markup))
 
-    def _render(self, text: str, title: str, tasks: str) -> str:
+    def _render(self, text: str, title: str, task_mark: str) -> str:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
-        patience = min(max(len(text) / _USUAL_CHARS, 1), _MAX_TIMEOUT_FACTOR)
-        reply = self._worker.ask(json.dumps([text, title, tasks]).encode(), patience=patience)
-        return self._diagrams.drawn_in(reply.decode())
+        timeout_factor = min(max(len(text) / _CHARS_PER_TIMEOUT, 1), _MAX_TIMEOUT_FACTOR)
+        reply = self._worker.ask(json.dumps([text, title, task_mark]).encode(), patience=timeout_factor)
+        return self._diagrams.draw_diagrams(reply.decode())
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)

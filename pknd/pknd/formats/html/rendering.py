@@ -2,7 +2,7 @@
 
 A note of ten kilobytes can keep a renderer busy for a minute, by chance or on purpose. So the daemon waits a
 limited time, ends the process, and shows the text as it was written. What comes out is not safe yet:
-`pknd.formats.html.texts` cleans it. A message is a length (4 bytes, big-endian) and so many bytes.
+`pknd.formats.html.sanitizer` cleans it. A message is a length (4 bytes, big-endian) and so many bytes.
 """
 
 from __future__ import annotations
@@ -34,85 +34,93 @@ from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
 from pknd.base.worker import Pipes
-from pknd.formats.capture.syntax.extensions import DESTINATION, ELEMENT, TAB, VARIABLES, WIKI
+from pknd.formats.capture.syntax.extensions import (
+    CONTENT_TAB,
+    LINK_DESTINATION,
+    MARKDOWN_ELEMENT,
+    SHELL_VARIABLES,
+    WIKI_LINK,
+)
 from pknd.formats.capture.syntax.links import with_plain_destinations
-from pknd.formats.capture.syntax.marks import plain_inline
+from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 from pknd.formats.html.addresses import addresses_plugin
-from pknd.formats.html.anchors import HEADING_ID, anchor
+from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 from pknd.formats.html.callouts import callouts_plugin
+from pknd.formats.html.conflict_frames import render_verbatim
 from pknd.formats.html.conflicts import conflicts_plugin
-from pknd.formats.html.diagrams import UNDRAWN
+from pknd.formats.html.diagrams import DIAGRAM_SOURCE_TAG
 from pknd.formats.html.prose import prose_plugin
-from pknd.formats.html.texts import CODE, WEB, WIDE
-from pknd.formats.html.wordings import as_written
+from pknd.formats.html.sanitizer import CODE_CLASS_PREFIX, EXTERNAL_URL, WIDE_CLASS
 
 _MAX_CODE_CHARS = 100_000
 _MAX_FORMULA_CHARS = 2_000
-_NEAR_END = 300
+_TAIL_SEARCH_CHARS = 300
 _MAX_NESTING = 120
 """Two for each level of a list. The parser drops all that follows a deeper place."""
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
-_MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
-_SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
+_HIGHLIGHT = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
+_EMOJI_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
 """Of emoji. In `1:100:2` and `std::link::a` there are none."""
 _ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
-_LAST_SIZE = re.compile(rf"\|{_WIKI_SIZE.pattern}$")
-_FILLED_IN = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
-_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
-_LINES = re.compile(
+_TRAILING_SIZE = re.compile(rf"\|{_WIKI_SIZE.pattern}$")
+_GENERIC_ALT_TEXTS = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
+_FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
+_MULTILINE_ENVIRONMENT = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
 )
 """Environments of several lines, of which latex2mathml makes no table."""
-_LINE_SPACE = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
+_LATEX_LINE_SPACING = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
 """The space below a line, which it would show as text."""
-_LAST_ATTRIBUTES = re.compile(
+_TRAILING_ATTRIBUTES = re.compile(
     r"(?:(?:^|\n)[ \t]*|(?P<space> +))"
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
 )
-_SCROLLING = f'<div class="{WIDE}" tabindex="0">'
-_CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE)
+_SCROLL_BOX_START = f'<div class="{WIDE_CLASS}" tabindex="0">'
+_CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE_CLASS_PREFIX)
 
 
-def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
+def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
     source = with_plain_destinations(text.removeprefix("\ufeff"))
     # The plugin for admonitions reads past a last line that has only the mark of a quotation.
     tokens = _MARKDOWN.parse(
-        f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": tasks}
+        f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": task_mark}
     )
     if any(token.level >= _MAX_NESTING - 1 for token in tokens):
-        return as_written(text, tasks)
-    at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
+        return render_verbatim(text, task_mark)
+    first = next((index for index, token in enumerate(tokens) if token.type != "front_matter"), 0)
     # A README often has a line of links or badges above its title.
-    if [one.tag for one in tokens[at : at + 4 : 3]] == ["p", "h1"]:
-        at += 3
-    if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
-        heading = tokens[at + 1]
-        said = (heading.content, plain_inline(heading.content))
+    if [token.tag for token in tokens[first : first + 4 : 3]] == ["p", "h1"]:
+        first += 3
+    if title and tokens[first : first + 1] and tokens[first].type == "heading_open":
+        heading = tokens[first + 1]
+        heading_texts = (heading.content, plain_inline(heading.content))
         has_link = any(
-            one.type in ("link_open", "wiki_link", "image") and one.info != "auto"
-            for one in heading.children or ()
+            child.type in ("link_open", "wiki_link", "image") and child.info != "auto"
+            for child in heading.children or ()
         )
-        if not has_link and title.casefold().split() in (one.casefold().split() for one in said):
+        if not has_link and title.casefold().split() in (
+            heading_text.casefold().split() for heading_text in heading_texts
+        ):
             # Links may name it.
-            place = f'<span id="{tokens[at].attrs["id"]}"></span>'
-            tokens[at : at + 3] = [Token("html_block", "", 0, content=place)]
-    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {"tasks": tasks}))
+            anchor_html = f'<span id="{tokens[first].attrs["id"]}"></span>'
+            tokens[first : first + 3] = [Token("html_block", "", 0, content=anchor_html)]
+    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {"tasks": task_mark}))
 
 
-def _answer(request: bytes) -> bytes:
-    text, title, tasks = json.loads(request)
+def _answer_request(request: bytes) -> bytes:
+    text, title, task_mark = json.loads(request)
     try:
-        answer = markdown_html(text, title, tasks)
+        answer = markdown_html(text, title, task_mark)
     except Exception:
         # A text that a library stumbles over is still a text.
-        answer = as_written(text, tasks)
+        answer = render_verbatim(text, task_mark)
     return answer.encode("utf-8", "replace")
 
 
-def _coloured(code: str, language: str | None) -> str:
+def _highlight_code(code: str, language: str | None) -> str:
     if language and len(code) <= _MAX_CODE_CHARS:
         try:
             lexer = get_lexer_by_name(language, stripnl=False)
@@ -122,170 +130,170 @@ def _coloured(code: str, language: str | None) -> str:
     return html.escape(code)
 
 
-def _fence(
-    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+def _render_fence(
+    self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
-    token = tokens[number]
+    token = tokens[index]
     language = token.info.strip().split(maxsplit=1)[0] if token.info.strip() else None
     if (language or "").strip("{.}").lower() == "mermaid":
-        return f"{UNDRAWN}<code>{html.escape(token.content)}</code></pre>\n"
-    return f"<pre><code>{_coloured(token.content, language)}</code></pre>\n"
+        return f"{DIAGRAM_SOURCE_TAG}<code>{html.escape(token.content)}</code></pre>\n"
+    return f"<pre><code>{_highlight_code(token.content, language)}</code></pre>\n"
 
 
-def _image(
-    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+def _render_image(
+    self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
-    token = tokens[number]
+    token = tokens[index]
     source = html.escape(str(token.attrs.get("src", "")))
-    shown = html.escape(self.renderInlineAsText(token.children or [], options, env))
-    words, bar, last = shown.rpartition("|")
+    label = html.escape(self.renderInlineAsText(token.children or [], options, env))
+    alt_text, bar, last = label.rpartition("|")
     if bar and (size := _WIKI_SIZE.fullmatch(last)):
-        return f'<img src="{source}" alt="{words}" width="{size[1]}">'
-    return f'<img src="{source}" alt="{shown}">'
+        return f'<img src="{source}" alt="{alt_text}" width="{size[1]}">'
+    return f'<img src="{source}" alt="{label}">'
 
 
-def _wiki_link(state: StateInline, silent: bool) -> bool:
-    """`[[Name]]`, `[[Name|shown]]` and `![[picture.png]]`, as programs for notes write them."""
-    found = WIKI.match(state.src, state.pos)
-    if found is None or DESTINATION.match(state.src, found.end()):
+def _parse_wiki_link(state: StateInline, silent: bool) -> bool:
+    """`[[Name]]`, `[[Name|label]]` and `![[picture.png]]`, as programs for notes write them."""
+    match = WIKI_LINK.match(state.src, state.pos)
+    if match is None or LINK_DESTINATION.match(state.src, match.end()):
         return False
-    if WEB.match(state.env.get("references", {}).get(found[2].upper(), {}).get("href", "")):
+    if EXTERNAL_URL.match(state.env.get("references", {}).get(match[2].upper(), {}).get("href", "")):
         # A citation such as [[1]], whose address the text defines.
         return False
     if not silent:
-        target, _, shown = found[2].partition("|")
+        target, _, label = match[2].partition("|")
         token = state.push("wiki_link", "", 0)
-        token.content = plain_inline(shown).strip() or target.strip()
-        token.meta = {"target": f"[[{found[2]}]]", "embedded": bool(found[1])}
-    state.pos = found.end()
+        token.content = plain_inline(label).strip() or target.strip()
+        token.meta = {"target": f"[[{match[2]}]]", "embedded": bool(match[1])}
+    state.pos = match.end()
     return True
 
 
-def _wiki(
-    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+def _render_wiki_link(
+    self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
-    token = tokens[number]
-    target, shown = html.escape(token.meta["target"]), html.escape(token.content)
+    token = tokens[index]
+    target, label = html.escape(token.meta["target"]), html.escape(token.content)
     name = token.meta["target"][2:-2].partition("|")[0]
     if name.startswith("#"):
-        return f'<a href="{target}">{shown.removeprefix("#")}</a>'
+        return f'<a href="{target}">{label.removeprefix("#")}</a>'
     if token.meta["embedded"]:
-        words, _, last = shown.rpartition("|")
+        alt_text, _, last = label.rpartition("|")
         if size := _WIKI_SIZE.fullmatch(last):
-            return f'<img src="{target}" alt="{words or html.escape(name)}" width="{size[1]}">'
-        return f'<img src="{target}" alt="{shown}">'
-    return f'<a href="{target}">{shown}</a>'
+            return f'<img src="{target}" alt="{alt_text or html.escape(name)}" width="{size[1]}">'
+        return f'<img src="{target}" alt="{label}">'
+    return f'<a href="{target}">{label}</a>'
 
 
-def _marked(state: StateInline, silent: bool) -> bool:
+def _parse_highlight(state: StateInline, silent: bool) -> bool:
     """Read `==highlighted words==`. In `a==b==c` the signs are comparisons."""
-    found = _MARKED.match(state.src, state.pos, state.posMax)
+    match = _HIGHLIGHT.match(state.src, state.pos, state.posMax)
     before = state.src[max(state.pos - 1, 0) : state.pos]
-    if found is None or (before.isascii() and before.isalnum()):
+    if match is None or (before.isascii() and before.isalnum()):
         return False
     if not silent:
         end = state.posMax
-        state.pos, state.posMax = found.span(1)
+        state.pos, state.posMax = match.span(1)
         state.push("mark_open", "mark", 1)
         state.md.inline.tokenize(state)
         state.push("mark_close", "mark", -1)
         state.posMax = end
-    state.pos = found.end()
+    state.pos = match.end()
     return True
 
 
-def _variables(state: StateInline, silent: bool) -> bool:
+def _parse_shell_variables(state: StateInline, silent: bool) -> bool:
     """Read the dollar signs of shell variables as text."""
     if state.pos == 0 and state.src[0] == "$" and state.src[-1].isdigit():
         # The plugin for formulas would take that digit for the one before the dollar sign.
         state.src += " "
-    found = VARIABLES.match(state.src, state.pos, state.posMax) if state.src[state.pos] == "$" else None
-    if found is not None:
+    match = SHELL_VARIABLES.match(state.src, state.pos, state.posMax) if state.src[state.pos] == "$" else None
+    if match is not None:
         if not silent:
             state.pending += "$"
         state.pos += 1
-    return found is not None
+    return match is not None
 
 
-def _emoji(state: StateCore) -> None:
+def _replace_emoji(state: StateCore) -> None:
     """Replace GitHub's short names such as `:tada:`, but not in addresses. Icons of MkDocs are left out."""
-    for token in (one for text in state.tokens for one in text.children or ()):
+    for token in (child for inline in state.tokens for child in inline.children or ()):
         if token.type != "text" or ":" not in token.content:
             continue
-        if "://" not in token.content and _SHORT_NAMES.search(token.content):
+        if "://" not in token.content and _EMOJI_NAMES.search(token.content):
             # Its tables take longer to load than most texts to render.
             from emoji import emojize
 
-            words = _ICON.sub("", token.content)
-            token.content = _SHORT_NAMES.sub(lambda names: emojize(names[0], language="alias"), words)
+            content = _ICON.sub("", token.content)
+            token.content = _EMOJI_NAMES.sub(lambda names: emojize(names[0], language="alias"), content)
 
 
-def _list_item(
-    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+def _render_list_item(
+    self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
-    token = tokens[number]
-    start = self.renderToken(tokens, number, options, env)
+    token = tokens[index]
+    start = self.renderToken(tokens, index, options, env)
     if "checked" not in token.meta or token.map is None:
         return start
-    line = f' value="{env["tasks"]}-{token.map[0]}"' if env.get("tasks") else ""
-    return f'{start}<input{line} type="checkbox"{" checked" if token.meta["checked"] else ""}> '
+    value_attribute = f' value="{env["tasks"]}-{token.map[0]}"' if env.get("tasks") else ""
+    return f'{start}<input{value_attribute} type="checkbox"{" checked" if token.meta["checked"] else ""}> '
 
 
-def _stated_anchors(state: StateCore) -> None:
+def _apply_explicit_anchors(state: StateCore) -> None:
     """Read `{#name}` behind a heading, and Obsidian's `^name` behind a paragraph."""
     for start, text in pairwise(state.tokens):
         pattern = HEADING_ID if start.type == "heading_open" else _BLOCK_ID
         if text.type != "inline" or ("^" not in text.content and "{" not in text.content):
             continue
-        if found := pattern.search(text.content):
-            text.content = text.content[: found.start()].rstrip()
+        if match := pattern.search(text.content):
+            text.content = text.content[: match.start()].rstrip()
             if start.hidden:
-                text.content += f'<span id="{found[1]}"></span>'
+                text.content += f'<span id="{match[1]}"></span>'
             else:
-                start.attrs["id"] = found[1]
-        elif found := _LAST_ATTRIBUTES.search(text.content[-_NEAR_END:]):
+                start.attrs["id"] = match[1]
+        elif match := _TRAILING_ATTRIBUTES.search(text.content[-_TAIL_SEARCH_CHARS:]):
             # Classes of a site's theme, on a line of their own or behind a heading.
-            is_dropped = not found["space"] or start.type == "heading_open"
-            text.content = text.content.removesuffix(found[0] if is_dropped else "")
+            is_dropped = not match["space"] or start.type == "heading_open"
+            text.content = text.content.removesuffix(match[0] if is_dropped else "")
 
 
-def _heading_anchors(state: StateCore) -> None:
+def _add_heading_anchors(state: StateCore) -> None:
     """Name headings by their words. Equal ones are numbered."""
     seen = Counter[str]()
     for start, text in pairwise(state.tokens):
         if start.type == "heading_open" and "id" not in start.attrs:
-            name = anchor(plain_inline(text.content))
+            name = normalise_anchor(plain_inline(text.content))
             start.attrs["id"] = f"{name}-{seen[name]}" if seen[name] else name
             seen[name] += 1
 
 
-def _attributes(state: StateInline, silent: bool) -> bool:
+def _parse_attributes(state: StateInline, silent: bool) -> bool:
     """Read `{#name}` and skip `{: .button}`, which site generators allow behind links and emphasis."""
-    is_behind = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
-    found = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if is_behind and not silent else None
-    if found is not None:
-        if name := HEADING_ID.match(found[0]):
+    follows_markup = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
+    match = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if follows_markup and not silent else None
+    if match is not None:
+        if name := HEADING_ID.match(match[0]):
             state.push("html_inline", "", 0).content = f'<span id="{name[1]}"></span>'
-        state.pos = found.end()
-    return found is not None
+        state.pos = match.end()
+    return match is not None
 
 
-def _captions(state: StateCore) -> None:
+def _add_captions(state: StateCore) -> None:
     """Caption a picture that is a paragraph of its own: by its title, or by its description."""
     for start, text, end in zip(state.tokens, state.tokens[1:], state.tokens[2:], strict=False):
         if start.type != "paragraph_open" or start.hidden or not text.children:
             continue
         picture, *others = text.children
-        if others or picture.type != "image" or WEB.match(str(picture.attrs["src"])):
+        if others or picture.type != "image" or EXTERNAL_URL.match(str(picture.attrs["src"])):
             continue
-        words = _LAST_SIZE.sub("", picture.content).strip()
+        alt_text = _TRAILING_SIZE.sub("", picture.content).strip()
         if title := picture.attrs.get("title"):
             caption = [Token("text", "", 0, content=str(title))]
-        elif _is_written_word(words, str(picture.attrs["src"])):
-            caption = [Token("text", "", 0, content=words)]
-        elif " " in words and not _SUFFIX.search(words):
+        elif _is_meaningful_alt(alt_text, str(picture.attrs["src"])):
+            caption = [Token("text", "", 0, content=alt_text)]
+        elif " " in alt_text and not _FILE_SUFFIX.search(alt_text):
             caption, picture.children = picture.children or [], []
-            if caption and (size := _LAST_SIZE.search(caption[-1].content)):
+            if caption and (size := _TRAILING_SIZE.search(caption[-1].content)):
                 caption[-1].content = caption[-1].content[: size.start()]
                 picture.children = [Token("text", "", 0, content=size[0])]
         else:
@@ -298,26 +306,28 @@ def _captions(state: StateCore) -> None:
         ]
 
 
-def _is_written_word(word: str, source: str) -> bool:
+def _is_meaningful_alt(word: str, source: str) -> bool:
     """Tell a writer's word from those that programs fill in: a file's name, "IMG_0042" or "Untitled"."""
-    is_filled_in = word.casefold() in _FILLED_IN or f"/{word}." in f"/{unquote(source)}"
-    return word.isalpha() and not word[0].islower() and not is_filled_in
+    is_generated = word.casefold() in _GENERIC_ALT_TEXTS or f"/{word}." in f"/{unquote(source)}"
+    return word.isalpha() and not word[0].islower() and not is_generated
 
 
-def _alignments(state: StateCore) -> None:
+def _align_columns(state: StateCore) -> None:
     """Align columns by an attribute, since the web interface allows no inline style."""
     for token in state.tokens:
         if token.type in ("th_open", "td_open") and (style := token.attrs.pop("style", None)):
             token.attrs["align"] = str(style).removeprefix("text-align:")
 
 
-def _block_formula(
-    self: RendererHTML, tokens: Sequence[Token], number: int, options: OptionsDict, env: EnvType
+def _render_block_formula(
+    self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
-    return f"{_SCROLLING}{_formula(tokens[number].content.strip(), {'display_mode': True})}</div>\n"
+    return (
+        f"{_SCROLL_BOX_START}{_render_formula(tokens[index].content.strip(), {'display_mode': True})}</div>\n"
+    )
 
 
-def _formula(content: str, options: dict[str, Any]) -> str:
+def _render_formula(content: str, options: dict[str, Any]) -> str:
     """A formula as MathML, which browsers draw by themselves; as it was written where it cannot be read."""
     # Few texts have a formula, and the first page of a morning waits for this process.
     from latex2mathml.converter import convert
@@ -325,21 +335,23 @@ def _formula(content: str, options: dict[str, Any]) -> str:
     if len(content) <= _MAX_FORMULA_CHARS:
         try:
             display = "block" if options["display_mode"] else "inline"
-            lines = _LINES.sub(lambda end: rf"\{end[1]}{{align*}}", _LINE_SPACE.sub("", content))
-            for formula in (lines, rf"\begin{{align*}}{lines}\end{{align*}}"):
+            latex = _MULTILINE_ENVIRONMENT.sub(
+                lambda end: rf"\{end[1]}{{align*}}", _LATEX_LINE_SPACING.sub("", content)
+            )
+            for formula in (latex, rf"\begin{{align*}}{latex}\end{{align*}}"):
                 # Browsers ignore a line break outside a table.
-                if 'linebreak="newline"' not in (drawn := str(convert(formula, display=display))):
-                    return drawn
+                if 'linebreak="newline"' not in (mathml := str(convert(formula, display=display))):
+                    return mathml
         except Exception:  # noqa: S110 - the parser raises whatever it stumbles over
             pass
     return f"<code>{html.escape(content)}</code>"
 
 
-def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+def parse_container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
     text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
-    tab = TAB.fullmatch(text)
-    if state.is_code_block(line) or not (tab or ELEMENT.fullmatch(text)):
+    tab = CONTENT_TAB.fullmatch(text)
+    if state.is_code_block(line) or not (tab or MARKDOWN_ELEMENT.fullmatch(text)):
         return False
     if silent:
         return True
@@ -356,7 +368,7 @@ def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     return True
 
 
-def _markdown() -> MarkdownIt:
+def _build_parser() -> MarkdownIt:
     markdown = MarkdownIt("commonmark", {"html": True, "tasklists": True, "maxNesting": _MAX_NESTING}).enable(
         ["table", "strikethrough"]
     )
@@ -371,34 +383,34 @@ def _markdown() -> MarkdownIt:
     ):
         markdown.use(plugin)
     markdown.use(
-        dollarmath_plugin, renderer=_formula, double_inline=True, allow_space=False, allow_digits=False
+        dollarmath_plugin, renderer=_render_formula, double_inline=True, allow_space=False, allow_digits=False
     )
-    markdown.block.ruler.before("html_block", "container", container, {"alt": ["paragraph"]})
-    markdown.inline.ruler.before("math_inline", "variables", _variables)
-    markdown.inline.ruler.before("link", "wiki_link", _wiki_link)
-    markdown.inline.ruler.before("emphasis", "marked", _marked)
-    markdown.core.ruler.before("text_join", "emoji", _emoji)
-    markdown.core.ruler.push("captions", _captions)
-    markdown.core.ruler.push("alignments", _alignments)
-    markdown.core.ruler.before("inline", "stated_anchors", _stated_anchors)
-    markdown.core.ruler.push("heading_anchors", _heading_anchors)
-    markdown.inline.ruler.push("attributes", _attributes)
-    markdown.add_render_rule("list_item_open", _list_item)
+    markdown.block.ruler.before("html_block", "container", parse_container, {"alt": ["paragraph"]})
+    markdown.inline.ruler.before("math_inline", "variables", _parse_shell_variables)
+    markdown.inline.ruler.before("link", "wiki_link", _parse_wiki_link)
+    markdown.inline.ruler.before("emphasis", "marked", _parse_highlight)
+    markdown.core.ruler.before("text_join", "emoji", _replace_emoji)
+    markdown.core.ruler.push("captions", _add_captions)
+    markdown.core.ruler.push("alignments", _align_columns)
+    markdown.core.ruler.before("inline", "stated_anchors", _apply_explicit_anchors)
+    markdown.core.ruler.push("heading_anchors", _add_heading_anchors)
+    markdown.inline.ruler.push("attributes", _parse_attributes)
+    markdown.add_render_rule("list_item_open", _render_list_item)
     for name in ("math_block", "math_inline_double"):
-        markdown.add_render_rule(name, _block_formula)
-    markdown.add_render_rule("wiki_link", _wiki)
-    markdown.add_render_rule("table_open", lambda *_: f"{_SCROLLING}<table>")
+        markdown.add_render_rule(name, _render_block_formula)
+    markdown.add_render_rule("wiki_link", _render_wiki_link)
+    markdown.add_render_rule("table_open", lambda *_: f"{_SCROLL_BOX_START}<table>")
     markdown.add_render_rule("table_close", lambda *_: "</table></div>")
-    markdown.add_render_rule("fence", _fence)
-    markdown.add_render_rule("image", _image)
+    markdown.add_render_rule("fence", _render_fence)
+    markdown.add_render_rule("image", _render_image)
     return markdown
 
 
-_MARKDOWN = _markdown()
+_MARKDOWN = _build_parser()
 
 
 if __name__ == "__main__":
     # A long table has many tokens, and each collection would go through them and all modules again.
     gc.freeze()
     gc.set_threshold(100_000)
-    Pipes.to_daemon().serve(_answer)
+    Pipes.to_daemon().serve(_answer_request)

@@ -6,13 +6,13 @@ import zlib
 
 import aiohttp
 
-from pknd.formats.http_client.ranges import Sink, check_rest, version_of
+from pknd.formats.http_client.ranges import BodySink, body_version_of, check_resumed_range
 
 _CHUNK_BYTES = 64 * 1024
-PACKED = "gzip"
+ACCEPTED_ENCODING = "gzip"
 """The encoding that we ask for. Servers call it by several names, and some send it unasked."""
-_PACKED_NAMES = frozenset({PACKED, "x-gzip", "deflate"})
-_UNREADABLE = frozenset({"br", "zstd", "compress", "x-compress"})
+_SUPPORTED_ENCODINGS = frozenset({ACCEPTED_ENCODING, "x-gzip", "deflate"})
+_UNSUPPORTED_ENCODINGS = frozenset({"br", "zstd", "compress", "x-compress"})
 """Other names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them."""
 
 
@@ -24,7 +24,7 @@ class BadBody(Exception):
     """The body is packed in an unknown or broken way."""
 
 
-async def read_body(response: aiohttp.ClientResponse, most: int) -> bytes:
+async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     """Read a body of at most so many bytes, counted after unpacking; the session must not unpack it.
 
     Memory stays within the limit: no more is unpacked than there is room for.
@@ -33,36 +33,38 @@ async def read_body(response: aiohttp.ClientResponse, most: int) -> bytes:
         TooLong, BadBody, aiohttp.ClientError
     """
     encoding = response.headers.get("Content-Encoding", "identity").strip().lower()
-    if encoding in _UNREADABLE or "," in encoding:
+    if encoding in _UNSUPPORTED_ENCODINGS or "," in encoding:
         raise BadBody(encoding)
-    unpacker = None
+    decompressor = None
     body = bytearray()
     received = 0
     async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
-        if not received and encoding in _PACKED_NAMES:
-            unpacker = zlib.decompressobj(_window_bits(encoding, chunk[0]))
+        if not received and encoding in _SUPPORTED_ENCODINGS:
+            decompressor = zlib.decompressobj(_window_bits(encoding, chunk[0]))
         received += len(chunk)
         try:
             # One byte more than there is room for shows that the body is too long.
-            body += chunk if unpacker is None else unpacker.decompress(chunk, most + 1 - len(body))
+            body += (
+                chunk if decompressor is None else decompressor.decompress(chunk, max_bytes + 1 - len(body))
+            )
         except zlib.error as error:
             raise BadBody(encoding) from error
-        if max(received, len(body)) > most:
+        if max(received, len(body)) > max_bytes:
             raise TooLong
-        if unpacker is not None and unpacker.eof:
+        if decompressor is not None and decompressor.eof:
             break
-    if unpacker is not None and not unpacker.eof:
+    if decompressor is not None and not decompressor.eof:
         raise BadBody(encoding)
     return bytes(body)
 
 
 def _window_bits(encoding: str, first_byte: int) -> int:
     """Tell zlib which frame to expect. Some servers send "deflate" without any."""
-    has_frame = encoding != "deflate" or first_byte == 0x1F or first_byte & 0x0F == zlib.DEFLATED
-    return 32 + zlib.MAX_WBITS if has_frame else -zlib.MAX_WBITS
+    has_header = encoding != "deflate" or first_byte == 0x1F or first_byte & 0x0F == zlib.DEFLATED
+    return 32 + zlib.MAX_WBITS if has_header else -zlib.MAX_WBITS
 
 
-async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -> None:
+async def stream_body(response: aiohttp.ClientResponse, max_bytes: int, sink: BodySink) -> None:
     """Pass on a body of at most so many bytes, or its rest. It was asked for unpacked.
 
     Raises:
@@ -70,14 +72,14 @@ async def stream_body(response: aiohttp.ClientResponse, most: int, sink: Sink) -
     """
     if (
         encoding := response.headers.get("Content-Encoding", "").strip().lower()
-    ) in _PACKED_NAMES | _UNREADABLE:
+    ) in _SUPPORTED_ENCODINGS | _UNSUPPORTED_ENCODINGS:
         raise BadBody(encoding)
     if response.status == 206:
-        check_rest(response.headers, sink)
+        check_resumed_range(response.headers, sink)
     else:
-        await sink.restart(version_of(response.headers, response.content_length))
+        await sink.restart(body_version_of(response.headers, response.content_length))
     async for chunk in response.content.iter_any():
-        if max(sink.received + len(chunk), response.content_length or 0) > most:
+        if max(sink.received + len(chunk), response.content_length or 0) > max_bytes:
             raise TooLong
         await sink.write(chunk)
     if sink.version is not None and sink.received != sink.version.size:

@@ -18,32 +18,32 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.values import value_class
 from pknd.base.places import Place, place_of_host, place_of_ip
 from pknd.base.sizes import format_size
-from pknd.formats.http_client.authorities import verifying_context
-from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body, stream_body
-from pknd.formats.http_client.failures import FetchError, broken, refused
-from pknd.formats.http_client.guard import Guard
+from pknd.formats.http_client.authorities import verifying_tls_context
+from pknd.formats.http_client.body import ACCEPTED_ENCODING, BadBody, TooLong, read_body, stream_body
+from pknd.formats.http_client.failures import FetchError, connection_error, status_error
+from pknd.formats.http_client.guard import NetworkGuard
 from pknd.formats.http_client.proxies import proxy_for
-from pknd.formats.http_client.ranges import OtherVersion, Sink, range_headers
-from pknd.formats.http_client.urls import redirect_target, web_address, with_login
+from pknd.formats.http_client.ranges import BodySink, OtherVersion, range_headers
+from pknd.formats.http_client.urls import parse_web_address, redirect_target, with_login
 
-_REDIRECTS = frozenset({301, 302, 303, 307, 308})
-_PERMANENT = frozenset({301, 308})
-_CONNECT_SECONDS = 10
-_SILENT_SECONDS = 15
-_LOOKUP_SECONDS = 2
+_REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
+_PERMANENT_REDIRECTS = frozenset({301, 308})
+_CONNECT_TIMEOUT_SECONDS = 10
+_READ_TIMEOUT_SECONDS = 15
+_DNS_TIMEOUT_SECONDS = 2
 """Behind a proxy, the local DNS server may never answer for public names."""
-_HEADER_BYTES = 128 * 1024
+_MAX_HEADER_BYTES = 128 * 1024
 """Longest header. Large sites send security policies of tens of kilobytes."""
-_KEPT_HEADER_CHARS = 1024
-_WITH_CONTENT = frozenset({200, 203})
+_MAX_STORED_HEADER_CHARS = 1024
+_SUCCESS_STATUSES = frozenset({200, 203})
 """A proxy that has changed an answer says 203."""
 
 
 @value_class
-class Limits:
+class FetchLimits:
     """Limits of one fetch: bytes after unpacking, seconds for everything together, and redirects."""
 
-    most_bytes: int = 5 * 1024 * 1024
+    max_bytes: int = 5 * 1024 * 1024
     seconds: float = 30
     redirects: int = 10
 
@@ -57,7 +57,7 @@ class Validators:
 
 
 @value_class
-class Answer:
+class FetchResult:
     """Answer of a web server.
 
     `address` is where the redirects led; `moved_to` the address to use from now on, if the server named one.
@@ -77,7 +77,7 @@ class Answer:
     data: bytes | None
 
 
-_USUAL_LIMITS = Limits()
+_DEFAULT_LIMITS = FetchLimits()
 _NO_VALIDATORS = Validators()
 
 
@@ -90,14 +90,14 @@ class HttpClient:
 
     def __init__(
         self,
-        agent: str,
+        user_agent: str,
         *,
         proxy: Callable[[], str] = lambda: "off",
         intranet: Callable[[], tuple[str, ...]] = tuple,
         resolver: Callable[[], AbstractResolver] = aiohttp.ThreadedResolver,
         place_of: Callable[[str], Place] = place_of_ip,
     ) -> None:
-        self._agent = agent
+        self._user_agent = user_agent
         self._proxy = proxy
         self.intranet = intranet
         self._resolver = resolver
@@ -108,12 +108,12 @@ class HttpClient:
         address: str,
         *,
         types: Collection[str] | None = None,
-        limits: Limits = _USUAL_LIMITS,
+        limits: FetchLimits = _DEFAULT_LIMITS,
         validators: Validators = _NO_VALIDATORS,
         found_in: Place = Place.THIS_MACHINE,
-        sink: Sink | None = None,
+        sink: BodySink | None = None,
         login: str | None = None,
-    ) -> Answer:
+    ) -> FetchResult:
         """Fetch an address that the user typed, or one that was found in a web page or feed of `found_in`.
 
         `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
@@ -123,53 +123,55 @@ class HttpClient:
         Raises:
             FetchError: there is no usable answer.
         """
-        url = with_login(web_address(address), login)
-        guard = Guard(self._place_of, found_in, self.intranet())
+        url = with_login(parse_web_address(address), login)
+        guard = NetworkGuard(self._place_of, found_in, self.intranet())
         headers = {
-            "User-Agent": self._agent,
+            "User-Agent": self._user_agent,
             "Accept": "*/*" if types is None else ", ".join((*types, "*/*;q=0.1")),
-            "Accept-Encoding": PACKED if sink is None else "identity",
+            "Accept-Encoding": ACCEPTED_ENCODING if sink is None else "identity",
         }
         if validators.etag is not None:
             headers["If-None-Match"] = validators.etag
         if validators.last_modified is not None:
             headers["If-Modified-Since"] = validators.last_modified
         try:
-            if sink is not None and (rest := range_headers(sink)):
+            if sink is not None and (resume_headers := range_headers(sink)):
                 with suppress(OtherVersion):
-                    return await self._follow(url, headers | rest, guard, types, limits, sink, login)
-                guard = Guard(self._place_of, found_in, self.intranet())
-            return await self._follow(url, headers, guard, types, limits, sink, login)
+                    return await self._follow_redirects(
+                        url, headers | resume_headers, guard, types, limits, sink, login
+                    )
+                guard = NetworkGuard(self._place_of, found_in, self.intranet())
+            return await self._follow_redirects(url, headers, guard, types, limits, sink, login)
         except FetchError as error:
             error.is_private = guard.is_private
             raise
 
-    async def _follow(
+    async def _follow_redirects(
         self,
         url: URL,
         headers: dict[str, str],
-        guard: Guard,
+        guard: NetworkGuard,
         types: Collection[str] | None,
-        limits: Limits,
-        sink: Sink | None,
+        limits: FetchLimits,
+        sink: BodySink | None,
         login: str | None,
-    ) -> Answer:
+    ) -> FetchResult:
         """Follow redirects to an answer."""
         moved_to: URL | None = None
-        is_moved = True
+        is_permanent = True
         try:
             async with asyncio.timeout(limits.seconds):
                 for _ in range(limits.redirects + 1):
-                    guard.expect(url)
+                    guard.begin_request(url)
                     async with AsyncExitStack() as stack:
                         response = await self._request(stack, url, headers, guard)
-                        if response.status not in _REDIRECTS or "Location" not in response.headers:
-                            return await _read(response, guard, types, limits, moved_to, sink)
+                        if response.status not in _REDIRECT_STATUSES or "Location" not in response.headers:
+                            return await _read_response(response, guard, types, limits, moved_to, sink)
                     url = with_login(redirect_target(url, response.headers["Location"]), login)
-                    is_moved = is_moved and response.status in _PERMANENT
-                    moved_to = url if is_moved else moved_to
+                    is_permanent = is_permanent and response.status in _PERMANENT_REDIRECTS
+                    moved_to = url if is_permanent else moved_to
         except (aiohttp.ClientError, ValueError) as error:
-            raise guard.refusal or broken(url.host or "", error) from error
+            raise guard.refusal or connection_error(url.host or "", error) from error
         except TimeoutError as error:
             raise FetchError(
                 ErrorCode.TIMED_OUT, f"{url.host} did not answer completely within {limits.seconds:.0f} s"
@@ -177,26 +179,28 @@ class HttpClient:
         raise FetchError(ErrorCode.UNREACHABLE, f"{url.host} redirects too often")
 
     async def _request(
-        self, stack: AsyncExitStack, url: URL, headers: dict[str, str], guard: Guard
+        self, stack: AsyncExitStack, url: URL, headers: dict[str, str], guard: NetworkGuard
     ) -> aiohttp.ClientResponse:
         """Send one request, directly or through the proxy. `stack` closes the connection."""
-        tls = await asyncio.to_thread(verifying_context)
+        tls = await asyncio.to_thread(verifying_tls_context)
 
         async def send(proxy: URL | None) -> aiohttp.ClientResponse:
             # A connector of its own: a connection that is used again would not be checked again.
             connector = aiohttp.TCPConnector(
                 resolver=self._resolver(),
                 force_close=True,
-                socket_factory=guard.open if proxy is None else None,
+                socket_factory=guard.open_socket if proxy is None else None,
                 ssl=tls,
             )
             session = aiohttp.ClientSession(
                 connector=connector,
                 cookie_jar=aiohttp.DummyCookieJar(),
                 auto_decompress=False,
-                timeout=aiohttp.ClientTimeout(sock_connect=_CONNECT_SECONDS, sock_read=_SILENT_SECONDS),
-                max_line_size=_HEADER_BYTES,
-                max_field_size=_HEADER_BYTES,
+                timeout=aiohttp.ClientTimeout(
+                    sock_connect=_CONNECT_TIMEOUT_SECONDS, sock_read=_READ_TIMEOUT_SECONDS
+                ),
+                max_line_size=_MAX_HEADER_BYTES,
+                max_field_size=_MAX_HEADER_BYTES,
             )
             await stack.enter_async_context(session)
             request = session.get(url, headers=headers, proxy=proxy, allow_redirects=False)
@@ -219,7 +223,7 @@ class HttpClient:
                 # Some offices reach even their own servers only through the proxy.
                 if isinstance(error, aiohttp.ClientSSLError):
                     raise
-        guard.enter(place)
+        guard.enter_network(place)
         try:
             return await send(proxy)
         except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
@@ -231,55 +235,57 @@ class HttpClient:
         """Classify a host by its name and the local DNS, since a proxy does not say where it connects."""
         places = [place_of_host(host, self.intranet())]
         with suppress(OSError):  # Only the proxy knows the name.
-            async with asyncio.timeout(_LOOKUP_SECONDS):
-                found = await self._resolver().resolve(host, family=socket.AF_UNSPEC)
-            places += [self._place_of(one["host"]) for one in found]
+            async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
+                addresses = await self._resolver().resolve(host, family=socket.AF_UNSPEC)
+            places += [self._place_of(address["host"]) for address in addresses]
         return max(places)
 
 
-async def _read(
+async def _read_response(
     response: aiohttp.ClientResponse,
-    guard: Guard,
+    guard: NetworkGuard,
     types: Collection[str] | None,
-    limits: Limits,
+    limits: FetchLimits,
     moved_to: URL | None,
-    sink: Sink | None,
-) -> Answer:
+    sink: BodySink | None,
+) -> FetchResult:
     host, headers = response.url.host or "", response.headers
-    media_type = _plain(response.content_type) or "application/octet-stream"
+    media_type = _safe_header_value(response.content_type) or "application/octet-stream"
     data = None
     if response.status != 304:
         is_resumed = "Range" in response.request_info.headers
         if is_resumed and response.status == 416:
             raise OtherVersion
-        if response.status not in _WITH_CONTENT and not (is_resumed and response.status == 206):
-            raise refused(host, response.status, response.headers)
+        if response.status not in _SUCCESS_STATUSES and not (is_resumed and response.status == 206):
+            raise status_error(host, response.status, response.headers)
         if types is not None and media_type not in types:
             raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {media_type}, not a page")
         try:
             if sink is None:
-                data = await read_body(response, limits.most_bytes)
+                data = await read_body(response, limits.max_bytes)
             else:
-                await stream_body(response, limits.most_bytes, sink)
+                await stream_body(response, limits.max_bytes, sink)
         except TooLong:
-            most = format_size(limits.most_bytes)
-            raise FetchError(ErrorCode.TOO_LARGE, f"{host} sent more than {most}") from None
+            limit_text = format_size(limits.max_bytes)
+            raise FetchError(ErrorCode.TOO_LARGE, f"{host} sent more than {limit_text}") from None
         except BadBody:
             raise FetchError(
                 ErrorCode.UNREACHABLE, f"the answer of {host} is packed in a way that cannot be read"
             ) from None
-    return Answer(
+    return FetchResult(
         address=str(response.url),
         moved_to=None if moved_to is None else str(moved_to),
-        place=min(guard.used),
+        place=min(guard.used_places),
         is_private=guard.is_private,
         media_type=media_type,
-        charset=_plain(response.charset),
-        validators=Validators(_plain(headers.get("ETag")), _plain(headers.get("Last-Modified"))),
+        charset=_safe_header_value(response.charset),
+        validators=Validators(
+            _safe_header_value(headers.get("ETag")), _safe_header_value(headers.get("Last-Modified"))
+        ),
         data=data,
     )
 
 
-def _plain(value: str | None) -> str | None:
+def _safe_header_value(value: str | None) -> str | None:
     """Drop a header's value that could not be stored, shown or sent back as it came."""
-    return value if value and value.isprintable() and len(value) <= _KEPT_HEADER_CHARS else None
+    return value if value and value.isprintable() and len(value) <= _MAX_STORED_HEADER_CHARS else None

@@ -13,7 +13,7 @@ import aiohttp
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 
-TOO_NEAR = "private-address"
+PRIVATE_ADDRESS_CODE = "private-address"
 """Code of an address of the internet that leads into a private network."""
 _MAX_RETRY_SECONDS = 30 * 24 * 3600
 """A server that asks for a longer pause has the wrong date."""
@@ -41,7 +41,7 @@ class FetchError(DomainError):
         self.retry_after = retry_after
 
 
-def refused(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
+def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
     """Describe an answer with a status that brings no content."""
     if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
         return FetchError(
@@ -56,16 +56,16 @@ def refused(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
         f'{host} answered "{name}"',
         "check the address" if status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else "",
         status=status,
-        retry_after=_retry_after(headers.get("Retry-After", ""), headers.get("Date", "")),
+        retry_after=_parse_retry_after(headers.get("Retry-After", ""), headers.get("Date", "")),
     )
 
 
-def broken(host: str, error: Exception) -> FetchError:
+def connection_error(host: str, error: Exception) -> FetchError:
     """Describe a connection that failed."""
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return FetchError(ErrorCode.UNREACHABLE, f"the name {host} was not found", "check the address")
     if isinstance(error, aiohttp.ClientHttpProxyError):
-        return refused(f"the proxy for {host}", error.status, {})
+        return status_error(f"the proxy for {host}", error.status, {})
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         error = error.certificate_error
     if isinstance(error, ssl.CertificateError):
@@ -83,7 +83,7 @@ def broken(host: str, error: Exception) -> FetchError:
     return FetchError(ErrorCode.UNREACHABLE, f"{host} broke off its answer or sent a damaged one")
 
 
-def _retry_after(value: str, date: str) -> int | None:
+def _parse_retry_after(value: str, date: str) -> int | None:
     """Read seconds, or a date that counts from the date of the same answer."""
     if value.strip().isascii() and value.strip().isdigit():
         return min(int(value.strip()[:9]), _MAX_RETRY_SECONDS)

@@ -9,52 +9,52 @@ from aiohttp import AddrInfoType
 from yarl import URL
 
 from pknd.base.places import Place, place_of_host
-from pknd.formats.http_client.failures import TOO_NEAR, FetchError
+from pknd.formats.http_client.failures import PRIVATE_ADDRESS_CODE, FetchError
 
 
-class Guard:
+class NetworkGuard:
     """Guard of one fetch. It checks each IP address just before the connection."""
 
     def __init__(self, place_of: Callable[[str], Place], found_in: Place, intranet: tuple[str, ...]) -> None:
         self._place_of = place_of
         self._intranet = intranet
-        self._nearest_allowed = self._source = found_in
+        self._most_private_allowed = self._source_place = found_in
         self._host = ""
         self.is_private = False
-        self.used: list[Place] = []
+        self.used_places: list[Place] = []
         self.refusal: FetchError | None = None
 
-    def expect(self, url: URL) -> None:
+    def begin_request(self, url: URL) -> None:
         """Begin a request. After the internet nothing nearer may follow."""
         self._host, self.refusal = url.host or "", None
-        self._nearest_allowed = self._source = min([self._source, *self.used])
+        self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
         if place_of_host(self._host, self._intranet) is Place.INTERNET:
             # A public name's owner can point it at any machine. Only a certificate proves that it is theirs.
-            most = Place.PRIVATE_NETWORK if url.scheme == "https" else Place.INTERNET
-            self._nearest_allowed = min(self._source, most)
+            limit = Place.PRIVATE_NETWORK if url.scheme == "https" else Place.INTERNET
+            self._most_private_allowed = min(self._source_place, limit)
 
-    def enter(self, place: Place) -> None:
+    def enter_network(self, place: Place) -> None:
         """Note the network of the request's server.
 
         Raises:
             FetchError: it is too near.
         """
         self.is_private |= place is not Place.INTERNET
-        if place > self._nearest_allowed:
+        if place > self._most_private_allowed:
             where = "this machine" if place is Place.THIS_MACHINE else "a private network"
             hint = f"if it is a server of your own, add {self._host} to the setting intranet"
             raise FetchError(
-                TOO_NEAR,
+                PRIVATE_ADDRESS_CODE,
                 f"{self._host} leads to an address of {where}, so it is not fetched",
-                hint if place <= self._source else "if you trust that address, give it yourself",
+                hint if place <= self._source_place else "if you trust that address, give it yourself",
             )
-        self.used.append(place)
+        self.used_places.append(place)
 
-    def open(self, info: AddrInfoType) -> socket.socket:
+    def open_socket(self, info: AddrInfoType) -> socket.socket:
         """Make the socket for an address that is about to be connected to."""
         family, kind, protocol, _, address = info
         try:
-            self.enter(self._place_of(address[0]))
+            self.enter_network(self._place_of(address[0]))
         except FetchError as error:
             self.refusal = error
             # aiohttp then tries the name's other addresses.

@@ -16,12 +16,12 @@ def proxy_for(url: URL, setting: str) -> URL | None:
     Raises:
         FetchError: the system names a proxy that is no HTTP proxy.
     """
-    if setting == "off" or is_excepted(url):
+    if setting == "off" or bypasses_proxy(url):
         return None
     return system_proxy(url.scheme) if setting == "system" else URL(setting)
 
 
-def is_excepted(url: URL) -> bool:
+def bypasses_proxy(url: URL) -> bool:
     """Tell whether `no_proxy` or the system's settings except an address; blocking."""
     return bool(proxy_bypass(url.host_port_subcomponent or ""))
 
@@ -32,15 +32,15 @@ def system_proxy(scheme: str) -> URL | None:
     Raises:
         FetchError: the system names a proxy for this scheme, and none of its proxies is an HTTP proxy.
     """
-    named = getproxies()
-    kind = scheme if named.get(scheme) else "all"
-    if not named.get(kind):
+    proxies = getproxies()
+    kind = scheme if proxies.get(scheme) else "all"
+    if not proxies.get(kind):
         return None
     for candidate in (kind, "all", "https", "http"):
-        if proxy := _http_proxy(named.get(candidate, "")):
+        if proxy := _parse_http_proxy(proxies.get(candidate, "")):
             return proxy
     problem = f"{kind}_proxy does not name an HTTP proxy"
-    if named[kind].lower().startswith("socks"):
+    if proxies[kind].lower().startswith("socks"):
         problem += ", and pkn cannot use SOCKS"
     raise FetchError(
         ErrorCode.UNREACHABLE,
@@ -49,7 +49,7 @@ def system_proxy(scheme: str) -> URL | None:
     )
 
 
-def _http_proxy(address: str) -> URL | None:
+def _parse_http_proxy(address: str) -> URL | None:
     try:
         proxy = URL(address if "://" in address else f"http://{address}")
     except ValueError:

@@ -8,8 +8,8 @@ from typing import Protocol
 
 from pkn_protocol.values import value_class
 
-_RANGE = re.compile(r"bytes (\d{1,18})-(\d{1,18})/(\d{1,18})")
-_VALIDATOR_CHARS = 1024
+_CONTENT_RANGE = re.compile(r"bytes (\d{1,18})-(\d{1,18})/(\d{1,18})")
+_MAX_VALIDATOR_CHARS = 1024
 
 
 @value_class
@@ -20,7 +20,7 @@ class BodyVersion:
     size: int
 
 
-class Sink(Protocol):
+class BodySink(Protocol):
     """Receiver of a body that is too large for memory. It holds the first `received` bytes of `version`."""
 
     received: int
@@ -36,31 +36,31 @@ class OtherVersion(Exception):
     """The server has sent a range that does not continue the received bytes."""
 
 
-def range_headers(sink: Sink) -> dict[str, str]:
+def range_headers(sink: BodySink) -> dict[str, str]:
     if sink.version is None or not sink.received:
         return {}
     return {"Range": f"bytes={sink.received}-", "If-Range": sink.version.validator}
 
 
-def version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion | None:
+def body_version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion | None:
     """Name the version of a whole body. Return None if its parts could not be told from another's."""
     etag = headers.get("ETag", "")
     validator = etag if etag and not etag.startswith("W/") else headers.get("Last-Modified", "")
-    is_plain = validator.isascii() and validator.isprintable() and len(validator) <= _VALIDATOR_CHARS
-    return BodyVersion(validator, size) if validator and is_plain and size else None
+    is_safe = validator.isascii() and validator.isprintable() and len(validator) <= _MAX_VALIDATOR_CHARS
+    return BodyVersion(validator, size) if validator and is_safe and size else None
 
 
-def check_rest(headers: Mapping[str, str], sink: Sink) -> None:
+def check_resumed_range(headers: Mapping[str, str], sink: BodySink) -> None:
     """Check that a range is the rest of the sink's version. Some servers ignore `If-Range`.
 
     Raises:
         OtherVersion: it is not.
     """
-    stated, version = _RANGE.fullmatch(headers.get("Content-Range", "")), sink.version
-    if stated is None or version is None:
+    content_range, version = _CONTENT_RANGE.fullmatch(headers.get("Content-Range", "")), sink.version
+    if content_range is None or version is None:
         raise OtherVersion
-    first, last, size = map(int, stated.groups())
+    first, last, size = map(int, content_range.groups())
     # The answer may leave out a date that the request had.
-    is_same = version_of(headers, size) in (version, None)
+    is_same = body_version_of(headers, size) in (version, None)
     if not is_same or (first, last + 1, size) != (sink.received, version.size, version.size):
         raise OtherVersion

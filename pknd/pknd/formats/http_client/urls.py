@@ -13,13 +13,13 @@ from pknd.formats.http_client.failures import FetchError
 _LONE_PERCENT = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
-def web_address(address: str) -> URL:
+def parse_web_address(address: str) -> URL:
     """Read an address with http or https.
 
     Raises:
         FetchError: it is none.
     """
-    if (url := _resolved(URL(), address)) is None:
+    if (url := _resolve_url(URL(), address)) is None:
         raise FetchError(
             ErrorCode.BAD_REQUEST, f'"{address}" is not a web address', "begin the address with https://"
         )
@@ -32,7 +32,7 @@ def redirect_target(url: URL, location: str) -> URL:
     Raises:
         FetchError: it is no web address.
     """
-    if (target := _resolved(url, location)) is None:
+    if (target := _resolve_url(url, location)) is None:
         raise FetchError(
             ErrorCode.UNREACHABLE, f"{url.host} redirects to something that is not a web address"
         )
@@ -41,27 +41,27 @@ def redirect_target(url: URL, location: str) -> URL:
 
 def with_login(url: URL, source: str | None) -> URL:
     """Give an address the user name and password in `source`, if scheme, host and port are the same."""
-    own = web_address(source) if source else url
-    login, at, _ = own.raw_authority.rpartition("@")
+    source_url = parse_web_address(source) if source else url
+    login, at_sign, _ = source_url.raw_authority.rpartition("@")
     if (
-        not at
+        not at_sign
         or "@" in url.raw_authority
-        or (url.scheme, url.host, url.port) != (own.scheme, own.host, own.port)
+        or (url.scheme, url.host, url.port) != (source_url.scheme, source_url.host, source_url.port)
     ):
         return url
     return URL(str(url).replace("://", f"://{login}@", 1), encoded=True)
 
 
-def _resolved(base: URL, reference: str) -> URL | None:
+def _resolve_url(base: URL, reference: str) -> URL | None:
     try:
-        usual, parts = URL(reference), urlsplit(reference)
-        has_dots = usual.absolute and not {".", ".."}.isdisjoint(parts.path.split("/"))
+        normalised, parts = URL(reference), urlsplit(reference)
+        has_dots = normalised.absolute and not {".", ".."}.isdisjoint(parts.path.split("/"))
         exact = URL.build(
-            scheme=usual.scheme,
-            authority=usual.raw_authority,
-            path=usual.raw_path if has_dots else _escaped(parts.path),
-            query_string=_escaped(parts.query),
-            fragment=usual.raw_fragment,
+            scheme=normalised.scheme,
+            authority=normalised.raw_authority,
+            path=normalised.raw_path if has_dots else _escape_part(parts.path),
+            query_string=_escape_part(parts.query),
+            fragment=normalised.raw_fragment,
             encoded=True,
         )
         url = base.join(exact)
@@ -70,5 +70,5 @@ def _resolved(base: URL, reference: str) -> URL | None:
         return None
 
 
-def _escaped(part: str) -> str:
+def _escape_part(part: str) -> str:
     return quote(_LONE_PERCENT.sub("%25", part), safe="%/:?@!$&'()*+,;=[]", errors="surrogateescape")

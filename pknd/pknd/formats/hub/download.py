@@ -12,12 +12,12 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.base.worker import Pipes, Worker, WorkerFailed
 
-CONFIG, TOKENIZER, WEIGHTS = "config.json", "tokenizer.json", "model.safetensors"
+CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE = "config.json", "tokenizer.json", "model.safetensors"
 FAILED, PROGRESS = b"F", b"P"
 """Messages of the child processes: a sentence for the user, and the bytes that have arrived."""
-_SECONDS = 12 * 3600.0
+_DOWNLOAD_TIMEOUT_SECONDS = 12 * 3600.0
 """The client itself gives up on a silent server."""
-_MESSAGE_BYTES = 1000
+_MAX_MESSAGE_BYTES = 1000
 
 
 class ModelError(Exception):
@@ -25,7 +25,7 @@ class ModelError(Exception):
 
 
 @value_class
-class Published:
+class PublishedModel:
     """A model on Hugging Face, with the SHA-256 of each file."""
 
     repository: str
@@ -38,35 +38,37 @@ def digest_of(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-class Download:
+class ModelDownload:
     """One download of a published model. `proxy` is the setting of that name."""
 
     def __init__(self, proxy: str) -> None:
-        self.received = 0
+        self.received_bytes = 0
         # Xet is a second HTTP client, with its own rules for proxies and certificates.
-        added = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
+        overrides = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
         if proxy == "off":
-            added["no_proxy"] = "*"
+            overrides["no_proxy"] = "*"
         elif proxy != "system":
-            added |= dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), proxy)
-        inherited = {name: value for name, value in os.environ.items() if name.lower() not in added}
-        self.worker = Worker("pknd.formats.hub.process", seconds=_SECONDS, environment=inherited | added)
+            overrides |= dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), proxy)
+        inherited = {name: value for name, value in os.environ.items() if name.lower() not in overrides}
+        self.worker = Worker(
+            "pknd.formats.hub.process", seconds=_DOWNLOAD_TIMEOUT_SECONDS, environment=inherited | overrides
+        )
 
-    def folder_of(self, model: Published) -> Path:
+    def fetch_model(self, model: PublishedModel) -> Path:
         """Return the folder with the checked model, or raise `ModelError`."""
         try:
-            return Path(os.fsdecode(self.worker.ask(json.dumps(asdict(model)).encode(), self._told)))
+            return Path(os.fsdecode(self.worker.ask(json.dumps(asdict(model)).encode(), self._on_message)))
         except WorkerFailed as error:
             raise ModelError(f"the download of the model broke off ({error})") from error
         finally:
             self.worker.close()
 
-    def _told(self, pipes: Pipes, letter: bytes, data: bytes) -> None:
-        if letter != PROGRESS:
-            raise_failure(pipes, letter, data)
-        self.received += int(data)
+    def _on_message(self, pipes: Pipes, kind: bytes, data: bytes) -> None:
+        if kind != PROGRESS:
+            raise_failure(pipes, kind, data)
+        self.received_bytes += int(data)
 
 
-def raise_failure(_pipes: Pipes, _letter: bytes, data: bytes) -> None:
+def raise_failure(_pipes: Pipes, _kind: bytes, data: bytes) -> None:
     """Raise the `ModelError` that a child process reports."""
-    raise ModelError(data[:_MESSAGE_BYTES].decode(errors="replace"))
+    raise ModelError(data[:_MAX_MESSAGE_BYTES].decode(errors="replace"))

@@ -14,8 +14,8 @@ from yarl import URL
 
 from pknd.base.worker import Pipes
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.proxies import is_excepted, system_proxy
-from pknd.formats.hub.download import CONFIG, FAILED, PROGRESS, ModelError, Published, digest_of
+from pknd.formats.http_client.proxies import bypasses_proxy, system_proxy
+from pknd.formats.hub.download import CONFIG_FILE, FAILED, PROGRESS, ModelError, PublishedModel, digest_of
 
 
 def _choose_proxies() -> str | None:
@@ -24,38 +24,38 @@ def _choose_proxies() -> str | None:
     The client refuses to start beside a SOCKS address, even one that it would not use.
     """
     endpoint = URL(constants.ENDPOINT)
-    chosen = {}
+    proxies = {}
     problem = None
     for scheme in ("http", "https"):
         try:
-            chosen[scheme] = system_proxy(scheme)
+            proxies[scheme] = system_proxy(scheme)
         except FetchError as error:
-            if scheme == endpoint.scheme and not is_excepted(endpoint):
+            if scheme == endpoint.scheme and not bypasses_proxy(endpoint):
                 problem = f"the model cannot be downloaded, because {error.message}; {error.hint}"
     for name in list(os.environ):
         if name.lower() in ("http_proxy", "https_proxy", "all_proxy"):
             del os.environ[name]
-    for scheme, proxy in chosen.items():
+    for scheme, proxy in proxies.items():
         if proxy is not None:
             os.environ[f"{scheme}_proxy"] = str(proxy)
     return problem
 
 
-def _download(model: Published, pipes: Pipes, *, is_offline: bool) -> Path:
+def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
     """Return the model's folder. Files that are there and sound cause no request."""
 
     class Progress(tqdm):  # type: ignore[misc]
         def update(self, n: float = 1) -> None:
             pipes.send(PROGRESS, b"%d" % n)
 
-    def checked(name: str, digest: str) -> Path:
-        for again in (False, True):
+    def download_verified(name: str, digest: str) -> Path:
+        for is_retry in (False, True):
             path = Path(
                 hf_hub_download(
                     model.repository,
                     name,
                     revision=model.revision,
-                    force_download=again,
+                    force_download=is_retry,
                     local_files_only=is_offline,
                     token=False,
                     tqdm_class=Progress,
@@ -65,7 +65,9 @@ def _download(model: Published, pipes: Pipes, *, is_offline: bool) -> Path:
                 return path
         raise ModelError(f"the downloaded {name} is not the file that its makers published")
 
-    folder = {name: checked(name, digest) for name, digest in model.digests.items()}[CONFIG].parent
+    folder = {name: download_verified(name, digest) for name, digest in model.digests.items()}[
+        CONFIG_FILE
+    ].parent
     # A killed download leaves its part, and the client never resumes it.
     for digest in model.digests.values():
         for part in folder.parents[1].glob(f"blobs/{digest}.*incomplete"):
@@ -74,15 +76,15 @@ def _download(model: Published, pipes: Pipes, *, is_offline: bool) -> Path:
     return folder
 
 
-def _reason(error: BaseException) -> str:
+def _failure_reason(error: BaseException) -> str:
     """Say why a download failed. The client's messages are long, and may hold a proxy's password."""
     if isinstance(error, ModelError):
         return str(error)
     if isinstance(error, ValueError) and error.__cause__ is not None:
         return "the model is damaged, and cannot be downloaded again now"
-    for one in (error, error.__cause__):
-        if isinstance(one, HfHubHTTPError):
-            return f"Hugging Face answers the download of the model with status {one.response.status_code}"
+    for cause in (error, error.__cause__):
+        if isinstance(cause, HfHubHTTPError):
+            return f"Hugging Face answers the download of the model with status {cause.response.status_code}"
     if isinstance(error, OSError) and error.strerror:
         return f"the model cannot be saved: {error.strerror}"
     if isinstance(error, LocalEntryNotFoundError):
@@ -95,11 +97,11 @@ def serve(pipes: Pipes) -> None:
 
     def answer(request: bytes) -> bytes:
         try:
-            model = Published(**json.loads(request))
+            model = PublishedModel(**json.loads(request))
             return os.fsencode(_download(model, pipes, is_offline=proxy_problem is not None))
         # The client passes on the errors of the libraries below it.
         except Exception as error:
-            pipes.send(FAILED, (proxy_problem or _reason(error)).encode())
+            pipes.send(FAILED, (proxy_problem or _failure_reason(error)).encode())
             return b""
 
     pipes.serve(answer)

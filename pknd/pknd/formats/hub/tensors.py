@@ -15,43 +15,43 @@ from numpy.typing import NDArray
 from pknd.formats.hub.download import ModelError
 
 Floats: TypeAlias = NDArray[np.float32]
-_TYPES = {"F32": "<f4", "F16": "<f2"}
+_DTYPES = {"F32": "<f4", "F16": "<f2"}
 _MAX_HEADER_BYTES = 1024 * 1024
 
 
-class Tensors:
+class TensorFile:
     """An open file of weights. Rows are read on demand, which keeps a vocabulary out of memory."""
 
     def __init__(self, path: Path, prefix: str) -> None:
         self._file = path.open("rb", buffering=0)
-        self._stamp = self._stamp_now()
+        self._stamp_at_open = self._size_and_mtime()
         length = min(int.from_bytes(self._file.read(8), "little"), _MAX_HEADER_BYTES)
         header = json.loads(self._file.read(length))
         self._header = {name.removeprefix(prefix): entry for name, entry in header.items()}
-        self._start = 8 + length
+        self._data_offset = 8 + length
 
-    def shaped(self, name: str) -> Floats:
+    def read_tensor(self, name: str) -> Floats:
         shape = self._header[name]["shape"]
-        return self._read(name, 0, math.prod(shape)).reshape(shape)
+        return self._read_floats(name, 0, math.prod(shape)).reshape(shape)
 
-    def whole(self, name: str) -> Floats:
+    def read_matrix(self, name: str) -> Floats:
         """Read a tensor as a matrix. A vector becomes a column."""
-        tensor = self.shaped(name)
+        tensor = self.read_tensor(name)
         return tensor.reshape(len(tensor), -1)
 
-    def rows(self, name: str, numbers: Sequence[int]) -> Floats:
-        if self._stamp_now() != self._stamp:
+    def read_rows(self, name: str, indexes: Sequence[int]) -> Floats:
+        if self._size_and_mtime() != self._stamp_at_open:
             raise ModelError("the model's files have changed")
         width = self._header[name]["shape"][1]
-        read = {number: self._read(name, number * width, width) for number in set(numbers)}
-        return np.array([read[number] for number in numbers])
+        row_by_index = {index: self._read_floats(name, index * width, width) for index in set(indexes)}
+        return np.array([row_by_index[index] for index in indexes])
 
-    def _read(self, name: str, first: int, count: int) -> Floats:
+    def _read_floats(self, name: str, first: int, count: int) -> Floats:
         entry = self._header[name]
-        kind = np.dtype(_TYPES[entry["dtype"]])
-        self._file.seek(self._start + entry["data_offsets"][0] + first * kind.itemsize)
-        return np.frombuffer(self._file.read(count * kind.itemsize), kind, count).astype(np.float32)
+        dtype = np.dtype(_DTYPES[entry["dtype"]])
+        self._file.seek(self._data_offset + entry["data_offsets"][0] + first * dtype.itemsize)
+        return np.frombuffer(self._file.read(count * dtype.itemsize), dtype, count).astype(np.float32)
 
-    def _stamp_now(self) -> tuple[int, int]:
-        found = os.fstat(self._file.fileno())
-        return found.st_size, found.st_mtime_ns
+    def _size_and_mtime(self) -> tuple[int, int]:
+        stat = os.fstat(self._file.fileno())
+        return stat.st_size, stat.st_mtime_ns

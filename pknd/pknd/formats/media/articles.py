@@ -12,17 +12,17 @@ import lxml.html
 import trafilatura
 
 from pknd.formats.capture.syntax.html_documents import is_hidden
-from pknd.formats.capture.syntax.html_markdown import HEADINGS, UNSEEN, Element
-from pknd.formats.media.facts import Facts, packed
-from pknd.formats.media.feed_texts import absolute, html_of, markdown_of
+from pknd.formats.capture.syntax.html_markdown import HEADINGS, INVISIBLE_ELEMENTS, Element
+from pknd.formats.media.facts import Facts, encode_facts
+from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_to_html
 
 _MIN_PROSE_CHARS = 20
 """A shorter run of text may stand in a menu as well as in the article."""
 _CORE_SHARE = 0.8
 """The innermost element with this share of the text is the article."""
 _TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
-_SOURCES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
-_AROUND = re.compile(
+_SOURCE_ATTRIBUTES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
+_BOILERPLATE = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
     r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
 )
@@ -34,26 +34,26 @@ def read_article(data: bytes, address: str) -> bytes:
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
     # The title for previews mostly lacks the name of the site.
-    places = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
-    title = next(filter(None, (str(document.xpath(f"normalize-space({place})")) for place in places)), "")
-    base = absolute(document.xpath("string(//base/@href)"), address) or address
+    title_paths = ("//meta[@property='og:title']/@content", "//title[not(ancestor::svg)]", "//h1")
+    title = next(filter(None, (str(document.xpath(f"normalize-space({path})")) for path in title_paths)), "")
+    base = absolute_url(document.xpath("string(//base/@href)"), address) or address
     # The library finds the prose well, but drops many of the headings, links and blocks of code within it.
     prose = trafilatura.extract(deepcopy(document), include_comments=False) or ""
     _reveal_media(document)
-    lxml.etree.strip_elements(document, *UNSEEN, "svg", "select", "textarea", with_tail=False)
-    weights = _prose_chars(document, letters := _letters(prose))
-    if 2 * weights[document] <= len(letters) and len(_letters(document.text_content())) < len(letters):
+    lxml.etree.strip_elements(document, *INVISIBLE_ELEMENTS, "svg", "select", "textarea", with_tail=False)
+    weights = _count_prose_chars(document, letters := _word_chars(prose))
+    if 2 * weights[document] <= len(letters) and len(_word_chars(document.text_content())) < len(letters):
         # The prose stands in a script's data.
-        return packed(Facts(title=title, text=markdown_of(html_of(prose), base)))
+        return encode_facts(Facts(title=title, text=html_to_markdown(text_to_html(prose), base)))
     _prune(document, weights)
     for heading in document.xpath("//h1"):
-        if _letters(heading.text_content()) in _letters(title):
+        if _word_chars(heading.text_content()) in _word_chars(title):
             heading.drop_tree()
     for link in document.xpath("//a[starts-with(@href, '#')]"):
         if link.text_content().strip() in ("#", "¶"):
             link.drop_tree()
-    return packed(
-        Facts(title=title, text=markdown_of(lxml.html.tostring(document, encoding="unicode"), base))
+    return encode_facts(
+        Facts(title=title, text=html_to_markdown(lxml.html.tostring(document, encoding="unicode"), base))
     )
 
 
@@ -61,8 +61,10 @@ def _reveal_media(document: Element) -> None:
     """Give pictures the address that a script would load, and turn frames into links."""
     for element in document.iter("img", "iframe"):
         # A set of sources has a size behind each address.
-        stated = (re.split(r"\s+[\d.]+[wx]\b|,\s", element.get(name, ""))[0] for name in _SOURCES)
-        source = next((url for url in stated if url and not url.startswith(("data:", "about:"))), None)
+        candidates = (
+            re.split(r"\s+[\d.]+[wx]\b|,\s", element.get(name, ""))[0] for name in _SOURCE_ATTRIBUTES
+        )
+        source = next((url for url in candidates if url and not url.startswith(("data:", "about:"))), None)
         if source and element.get("width") not in ("0", "1"):
             element.set("src", source)
             if element.tag == "iframe":
@@ -70,40 +72,42 @@ def _reveal_media(document: Element) -> None:
                 element.set("alt", element.get("title") or "Embedded page")
 
 
-def _letters(text: str | None) -> str:
+def _word_chars(text: str | None) -> str:
     return re.sub(r"\W+", "", normalize("NFC", text or ""))
 
 
-def _prose_chars(document: Element, prose: str) -> Counter[Element]:
+def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
     """Count the characters of `prose` within each element."""
     weights = Counter[Element]()
     for element in reversed(list(document.iter())):
-        runs = map(_letters, (element.text, *(child.tail for child in element)))
-        own = sum(len(run) for run in runs if len(run) >= _MIN_PROSE_CHARS and run in prose)
-        weights[element] = own + sum(weights[child] for child in element)
+        runs = map(_word_chars, (element.text, *(child.tail for child in element)))
+        own_chars = sum(len(run) for run in runs if len(run) >= _MIN_PROSE_CHARS and run in prose)
+        weights[element] = own_chars + sum(weights[child] for child in element)
     return weights
 
 
 def _prune(document: Element, weights: Counter[Element]) -> None:
     """Drop the elements without prose: all beside the article, and those within it that are menus or such."""
-    core, least = document, _CORE_SHARE * weights[document]
-    while core.tag != "article" and (inner := [one for one in core if weights[one] > least]):
+    core, threshold = document, _CORE_SHARE * weights[document]
+    while core.tag != "article" and (inner := [child for child in core if weights[child] > threshold]):
         if inner[0].tag in _TEXT_BLOCKS:
             break
         core = inner[0]
-    above, waiting = set(core.iterancestors()), [(document, False)]
-    while waiting:
-        parent, is_inside = waiting.pop()
+    ancestors, pending = set(core.iterancestors()), [(document, False)]
+    while pending:
+        parent, is_inside = pending.pop()
         is_inside = is_inside or parent is core or parent.tag in _TEXT_BLOCKS
-        has_prose = weights[parent] > sum(weights[one] for one in parent if one.tag not in _TEXT_BLOCKS)
+        has_prose = weights[parent] > sum(weights[child] for child in parent if child.tag not in _TEXT_BLOCKS)
         for child in list(parent):
             names = " ".join((child.tag, child.get("class", ""), child.get("role", ""), child.get("id", "")))
-            is_around = child.tag not in HEADINGS and _AROUND.search(names.lower().replace("_", " "))
-            is_near = is_inside or (has_prose and (parent not in above or child.tag in _TEXT_BLOCKS))
-            if not weights[child] and (is_around or not is_near or is_hidden(child)):
+            is_boilerplate = child.tag not in HEADINGS and _BOILERPLATE.search(
+                names.lower().replace("_", " ")
+            )
+            is_near = is_inside or (has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCKS))
+            if not weights[child] and (is_boilerplate or not is_near or is_hidden(child)):
                 child.drop_tree()
             elif child.tag not in ("pre", "code"):
-                waiting.append((child, is_inside or not weights[child]))
+                pending.append((child, is_inside or not weights[child]))
 
 
 # The process opens no file once it has begun. A short input makes the library load all its fallbacks.

@@ -8,7 +8,7 @@ from dataclasses import asdict
 from enum import StrEnum
 
 from pkn_protocol.values import value_class
-from pknd.formats.missing_text import Problem
+from pknd.formats.missing_text import ExtractionProblem
 
 PICTURE_TYPES = {
     ".png": "image/png",
@@ -20,11 +20,11 @@ PICTURE_TYPES = {
     ".svg": "image/svg+xml",
 }
 """The pictures in documents that browsers show."""
-SIDES = struct.Struct(">II")
+SIZE_HEADER = struct.Struct(">II")
 """The width and the height before a picture's pixels."""
 
 
-class Hidden(StrEnum):
+class HiddenContent(StrEnum):
     """Part of a document that its program does not show."""
 
     SHEETS = "hidden sheets"
@@ -52,8 +52,8 @@ class Facts:
     text: str = ""
     cover: bool = False
     dated: int | None = None
-    problem: Problem | None = None
-    hidden: tuple[Hidden, ...] = ()
+    problem: ExtractionProblem | None = None
+    hidden: tuple[HiddenContent, ...] = ()
     html: str = ""
     pictures: tuple[str, ...] = ()
     lost_words: tuple[str, ...] = ()
@@ -61,61 +61,63 @@ class Facts:
     covered: tuple[str, ...] = ()
     """The numbers of the pictures that a shape may cover, from 1."""
 
-    def title_of(self, name: str) -> str:
+    def choose_title(self, file_name: str) -> str:
         """Choose a file's title. One that was made from an older file may still state that one's."""
-        first = " ".join(self.text[:200].partition("\n")[0].split())
-        said, named = ([*filter(str.isalnum, one.casefold())] for one in (first, name.rpartition(".")[0]))
-        return first if self.title and said and said == named else self.title
+        first_line = " ".join(self.text[:200].partition("\n")[0].split())
+        line_letters, name_letters = (
+            [*filter(str.isalnum, text.casefold())] for text in (first_line, file_name.rpartition(".")[0])
+        )
+        return first_line if self.title and line_letters and line_letters == name_letters else self.title
 
     @property
     def warnings(self) -> tuple[str, ...]:
         """Warn the user of the parts that anybody with the file can uncover."""
         if not self.hidden:
-            return cover_warnings(self.covered)
+            return covered_picture_warnings(self.covered)
         return (
-            *cover_warnings(self.covered),
+            *covered_picture_warnings(self.covered),
             f"the file still holds {', '.join(self.hidden)}; pkn leaves that out of pages and search,"
             " but each reader can save the file and see it",
         )
 
 
-def cover_warnings(numbers: tuple[str, ...]) -> tuple[str, ...]:
-    if not numbers:
+def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...]:
+    if not picture_numbers:
         return ()
-    pictures = f"picture{'s' * (len(numbers) > 1)} {', '.join(numbers)}"
+    pictures = f"picture{'s' * (len(picture_numbers) > 1)} {', '.join(picture_numbers)}"
     return (
         f"a shape may cover a part of its {pictures}, but pkn shows that part to every reader;"
         " to hide it, paint over it in the picture itself",
     )
 
 
-def packed(facts: Facts) -> bytes:
+def encode_facts(facts: Facts) -> bytes:
     return json.dumps(asdict(facts), ensure_ascii=False).encode("utf-8", "replace")
 
 
-def unpacked(data: bytes) -> Facts:
+def decode_facts(data: bytes) -> Facts:
     """Read facts that a process sent, which a damaged file may have taken over.
 
     Raises:
         ValueError: they are none.
     """
-    given = json.loads(data)
-    if not isinstance(given, dict) or given.keys() != asdict(Facts()).keys():
+    fields = json.loads(data)
+    if not isinstance(fields, dict) or fields.keys() != asdict(Facts()).keys():
         raise ValueError("these are no facts")
-    for number in map(given.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
+    for number in map(fields.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
     for key in ("hidden", "pictures", "lost_words", "covered"):
-        if not isinstance(given[key], list):
+        if not isinstance(fields[key], list):
             raise ValueError(f"{key} is no list")
-        given[key] = tuple(given[key])
-    names = given["pictures"] + given["lost_words"] + given["covered"]
-    texts = (given["title"], given["text"], given["html"], *names)
-    if not all(isinstance(one, str) for one in texts) or type(given["cover"]) is not bool:
+        fields[key] = tuple(fields[key])
+    names = fields["pictures"] + fields["lost_words"] + fields["covered"]
+    texts = (fields["title"], fields["text"], fields["html"], *names)
+    if not all(isinstance(text, str) for text in texts) or type(fields["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")
     # Lone surrogates raise a ValueError here, and not later in the store.
     "".join(texts).encode()
-    given["hidden"] = tuple(map(Hidden, given["hidden"]))
-    if given["problem"] is not None:
-        given["problem"] = Problem(given["problem"])
-    return Facts(**given)
+    fields["hidden"] = tuple(map(HiddenContent, fields["hidden"]))
+    if fields["problem"] is not None:
+        fields["problem"] = ExtractionProblem(fields["problem"])
+    return Facts(**fields)

@@ -18,7 +18,7 @@ MAX_ENCLOSURES = 16
 MAX_TRANSCRIPTS = 3
 MAX_TAGS = 32
 MAX_LISTED_FEEDS = 5_000
-_TIME_MOST = 2**48
+_NUMBER_LIMIT = 2**48
 
 
 @value_class
@@ -72,86 +72,92 @@ class ListedFeed:
     tags: tuple[str, ...] = ()
 
 
-def packed_feed(facts: FeedFacts) -> bytes:
+def encode_feed(facts: FeedFacts) -> bytes:
     return json.dumps(asdict(facts), ensure_ascii=False).encode("utf-8", "replace")
 
 
-def unpacked_feed(data: bytes) -> FeedFacts:
+def decode_feed(data: bytes) -> FeedFacts:
     """Read a feed that the process sent, which a damaged file may have taken over.
 
     Raises:
         ValueError: it is none.
     """
-    given = _object(json.loads(data), FeedFacts)
+    fields = _require_fields(json.loads(data), FeedFacts)
     return FeedFacts(
-        _typed(given["is_feed"], bool),
-        _typed(given["title"], str),
-        _typed(given["site"], str),
-        tuple(_entry(one) for one in _listed(given["entries"], MAX_EPISODES)),
-        _texts(given["feeds"]),
-        _typed(given["older"], int),
-        _typed(given["moved_to"], str),
+        _require_type(fields["is_feed"], bool),
+        _require_type(fields["title"], str),
+        _require_type(fields["site"], str),
+        tuple(_decode_entry(entry) for entry in _require_list(fields["entries"], MAX_EPISODES)),
+        _require_strings(fields["feeds"]),
+        _require_type(fields["older"], int),
+        _require_type(fields["moved_to"], str),
     )
 
 
-def packed_list(feeds: list[ListedFeed]) -> bytes:
-    return json.dumps([asdict(one) for one in feeds], ensure_ascii=False).encode("utf-8", "replace")
+def encode_feed_list(feeds: list[ListedFeed]) -> bytes:
+    return json.dumps([asdict(feed) for feed in feeds], ensure_ascii=False).encode("utf-8", "replace")
 
 
-def unpacked_list(data: bytes) -> list[ListedFeed]:
+def decode_feed_list(data: bytes) -> list[ListedFeed]:
     """Read a list of feeds that the process sent.
 
     Raises:
         ValueError: it is none.
     """
-    found = []
-    for one in _listed(json.loads(data), MAX_LISTED_FEEDS):
-        given = _object(one, ListedFeed)
-        found.append(
-            ListedFeed(_typed(given["url"], str), _typed(given["title"], str), _texts(given["tags"]))
+    feeds = []
+    for raw_feed in _require_list(json.loads(data), MAX_LISTED_FEEDS):
+        fields = _require_fields(raw_feed, ListedFeed)
+        feeds.append(
+            ListedFeed(
+                _require_type(fields["url"], str),
+                _require_type(fields["title"], str),
+                _require_strings(fields["tags"]),
+            )
         )
-    return found
+    return feeds
 
 
-def _entry(value: object) -> FeedEntry:
-    given = _object(value, FeedEntry)
-    time = given["time"]
-    if time is not None and not 0 <= _typed(time, int) < _TIME_MOST:
+def _decode_entry(value: object) -> FeedEntry:
+    fields = _require_fields(value, FeedEntry)
+    time = fields["time"]
+    if time is not None and not 0 <= _require_type(time, int) < _NUMBER_LIMIT:
         raise ValueError("the time of an entry is out of range")
     return FeedEntry(
-        **{name: _typed(given[name], str) for name in ("id", "url", "title", "text", "author")},
+        **{name: _require_type(fields[name], str) for name in ("id", "url", "title", "text", "author")},
         time=time,
-        tags=_texts(given["tags"]),
-        enclosures=tuple(_enclosure(one) for one in _listed(given["enclosures"], MAX_ENCLOSURES)),
-        transcripts=_texts(given["transcripts"])[:MAX_TRANSCRIPTS],
+        tags=_require_strings(fields["tags"]),
+        enclosures=tuple(
+            _decode_enclosure(enclosure) for enclosure in _require_list(fields["enclosures"], MAX_ENCLOSURES)
+        ),
+        transcripts=_require_strings(fields["transcripts"])[:MAX_TRANSCRIPTS],
     )
 
 
-def _enclosure(value: object) -> Enclosure:
-    given = _object(value, Enclosure)
-    size = _typed(given["size"], int)
-    if not 0 <= size < _TIME_MOST:
+def _decode_enclosure(value: object) -> Enclosure:
+    fields = _require_fields(value, Enclosure)
+    size = _require_type(fields["size"], int)
+    if not 0 <= size < _NUMBER_LIMIT:
         raise ValueError("the size of an enclosure is out of range")
-    return Enclosure(_typed(given["url"], str), _typed(given["media_type"], str), size)
+    return Enclosure(_require_type(fields["url"], str), _require_type(fields["media_type"], str), size)
 
 
-def _object(value: object, shape: type) -> dict[str, Any]:
-    if not isinstance(value, dict) or value.keys() != set(shape.__slots__):  # type: ignore[attr-defined]
-        raise ValueError(f"this is no {shape.__name__}")
+def _require_fields(value: object, cls: type) -> dict[str, Any]:
+    if not isinstance(value, dict) or value.keys() != set(cls.__slots__):  # type: ignore[attr-defined]
+        raise ValueError(f"this is no {cls.__name__}")
     return value
 
 
-def _listed(value: object, most: int) -> list[object]:
-    if not isinstance(value, list) or len(value) > most:
-        raise ValueError(f"this is no list of at most {most}")
+def _require_list(value: object, limit: int) -> list[object]:
+    if not isinstance(value, list) or len(value) > limit:
+        raise ValueError(f"this is no list of at most {limit}")
     return value
 
 
-def _texts(value: object) -> tuple[str, ...]:
-    return tuple(_typed(one, str) for one in _listed(value, MAX_LISTED_FEEDS))
+def _require_strings(value: object) -> tuple[str, ...]:
+    return tuple(_require_type(text, str) for text in _require_list(value, MAX_LISTED_FEEDS))
 
 
-def _typed(value: Any, kind: type) -> Any:
-    if type(value) is not kind:
-        raise ValueError(f"{str(value)[:40]!r} is no {kind.__name__}")
+def _require_type(value: Any, expected_type: type) -> Any:
+    if type(value) is not expected_type:
+        raise ValueError(f"{str(value)[:40]!r} is no {expected_type.__name__}")
     return value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, unpacked_feed, unpacked_list
+from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, decode_feed, decode_feed_list
 from pknd.formats.media.reader import MediaReader
 
 
@@ -14,23 +14,23 @@ class FeedReader:
     def __init__(self) -> None:
         self._reader = MediaReader("feeds")
 
-    def feed(
+    def read_feed(
         self, data: bytes, address: str, media_type: str, charset: str | None = None
     ) -> FeedFacts | None:
         """Read a feed or a web page that names feeds; None where neither can be read. `charset` is what the
         server says."""
         request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
-        answer = self._ask(request, decode_html(data, charset).encode("utf-8", "replace"))
+        answer = self._send_request(request, decode_html(data, charset).encode("utf-8", "replace"))
         try:
-            return unpacked_feed(answer) if answer else None
+            return decode_feed(answer) if answer else None
         except ValueError:
             return None
 
-    def feeds_in(self, data: bytes) -> list[ListedFeed] | None:
+    def read_opml(self, data: bytes) -> list[ListedFeed] | None:
         """Read an OPML file; None where it is none."""
-        answer = self._ask({"do": "list"}, decode_html(data, None).encode("utf-8", "replace"))
+        answer = self._send_request({"do": "list"}, decode_html(data, None).encode("utf-8", "replace"))
         try:
-            return unpacked_list(answer) if answer else None
+            return decode_feed_list(answer) if answer else None
         except ValueError:
             return None
 
@@ -38,5 +38,5 @@ class FeedReader:
         """End the process."""
         self._reader.close()
 
-    def _ask(self, request: dict[str, object], data: bytes) -> bytes | None:
-        return self._reader.ask({**request, "size": len(data)}, reader_of(data), len(data))
+    def _send_request(self, request: dict[str, object], data: bytes) -> bytes | None:
+        return self._reader.send_request({**request, "size": len(data)}, reader_of(data), len(data))

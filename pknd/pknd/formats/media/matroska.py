@@ -6,7 +6,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 
-from pknd.formats.capture.traces.changes import BadFormat, Read
+from pknd.formats.capture.traces.changes import BadFormat, ReadAt
 from pknd.formats.media.facts import Facts
 
 _SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO = 0x18538067, 0x1549A966, 0x1654AE6B, 0xAE, 0xE0
@@ -16,55 +16,63 @@ _MAX_ELEMENTS = 4096
 _MAX_TEXT_BYTES = 4096
 
 
-def matroska_facts(read: Read, size: int) -> Facts:
+def matroska_facts(read: ReadAt, size: int) -> Facts:
     """Read what a film says of itself."""
-    found: dict[int, bytes] = {}
+    values: dict[int, bytes] = {}
     with suppress(BadFormat):
-        _collect(read, 0, size, found)
-    scale = int.from_bytes(found.get(_SCALE, b""), "big") or 1_000_000
-    length = found.get(_DURATION, b"")
-    duration = struct.unpack(">f" if len(length) == 4 else ">d", length)[0] if len(length) in (4, 8) else None
+        _collect_values(read, 0, size, values)
+    scale = int.from_bytes(values.get(_SCALE, b""), "big") or 1_000_000
+    raw_duration = values.get(_DURATION, b"")
+    duration = (
+        struct.unpack(">f" if len(raw_duration) == 4 else ">d", raw_duration)[0]
+        if len(raw_duration) in (4, 8)
+        else None
+    )
     return Facts(
-        title=" ".join(found.get(_TITLE, b"").decode("utf-8", "replace").split()),
-        width=int.from_bytes(found.get(_WIDTH, b""), "big") or None,
-        height=int.from_bytes(found.get(_HEIGHT, b""), "big") or None,
+        title=" ".join(values.get(_TITLE, b"").decode("utf-8", "replace").split()),
+        width=int.from_bytes(values.get(_WIDTH, b""), "big") or None,
+        height=int.from_bytes(values.get(_HEIGHT, b""), "big") or None,
         duration_ms=None if duration is None else round(duration * scale / 1_000_000),
     )
 
 
-def _collect(read: Read, begin: int, end: int, found: dict[int, bytes]) -> None:
-    for kind, first, last in _elements(read, begin, end):
-        if kind == _CLUSTER:
+def _collect_values(read: ReadAt, begin: int, end: int, values: dict[int, bytes]) -> None:
+    for element_id, content_start, content_end in _iter_elements(read, begin, end):
+        if element_id == _CLUSTER:
             return
-        if kind in (_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO):
-            _collect(read, first, last, found)
-        elif kind in (_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
-            found.setdefault(kind, read(first, min(last - first, _MAX_TEXT_BYTES)))
+        if element_id in (_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO):
+            _collect_values(read, content_start, content_end, values)
+        elif element_id in (_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
+            values.setdefault(
+                element_id, read(content_start, min(content_end - content_start, _MAX_TEXT_BYTES))
+            )
 
 
-def _elements(read: Read, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
+def _iter_elements(read: ReadAt, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
     """List the elements of a part of a file: kind, first byte of the content, end."""
-    at = begin
+    offset = begin
     for _ in range(_MAX_ELEMENTS):
-        if at >= end:
+        if offset >= end:
             return
-        kind, after = _number(read, at, keep_mark=True)
-        length, first = _number(read, after, keep_mark=False)
+        element_id, length_offset = _read_varint(read, offset, keep_marker=True)
+        length, content_start = _read_varint(read, length_offset, keep_marker=False)
         # All ones: a stream that was written before its length was known.
-        last = end if length == (1 << 7 * (first - after)) - 1 else first + length
-        if last > end:
-            last = end
-        yield kind, first, last
-        at = last
+        content_end = (
+            end if length == (1 << 7 * (content_start - length_offset)) - 1 else content_start + length
+        )
+        if content_end > end:
+            content_end = end
+        yield element_id, content_start, content_end
+        offset = content_end
 
 
-def _number(read: Read, at: int, *, keep_mark: bool) -> tuple[int, int]:
+def _read_varint(read: ReadAt, offset: int, *, keep_marker: bool) -> tuple[int, int]:
     """Read a number whose first bits say how long it is, and the place behind it."""
-    data = read(at, 8)
+    data = read(offset, 8)
     if not data or not data[0]:
         raise BadFormat
     length = 9 - data[0].bit_length()
     if len(data) < length:
         raise BadFormat
     value = int.from_bytes(data[:length], "big")
-    return (value if keep_mark else value & ((1 << 7 * length) - 1)), at + length
+    return (value if keep_marker else value & ((1 << 7 * length) - 1)), offset + length

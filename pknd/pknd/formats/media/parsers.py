@@ -12,44 +12,44 @@ from PIL import AvifImagePlugin, Image, ImageOps
 from tinytag import TinyTag, TinyTagException
 
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, DOCUMENTS, PDF
-from pknd.formats.capture.traces.boxes import Box, boxes, is_boxes
-from pknd.formats.capture.traces.changes import BadFormat, Read
-from pknd.formats.media.documents.extraction import document_facts, reader_of
+from pknd.formats.capture.traces.boxes import Box, is_box_format, read_boxes
+from pknd.formats.capture.traces.changes import BadFormat, ReadAt
+from pknd.formats.media.documents.extraction import document_facts, load_reader
 from pknd.formats.media.documents.layouts import layout_facts
-from pknd.formats.media.documents.pdf import page_count
-from pknd.formats.media.facts import Facts, packed
+from pknd.formats.media.documents.pdf import count_pages
+from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.matroska import matroska_facts
 
-_TURNED = 5
+_MIN_SIDEWAYS_ORIENTATION = 5
 """From this orientation on width and height are exchanged."""
-_QUALITY = 80
+_JPEG_QUALITY = 80
 
 # Nothing can be loaded later: the process opens no file once it has begun.
 Image.init()
 # Nor can it begin threads.
 AvifImagePlugin.DEFAULT_MAX_THREADS = 1
 for _kind in DOCUMENTS:
-    reader_of(_kind)
+    load_reader(_kind)
 warnings.simplefilter("ignore")
 
 
-def facts_of(file: BinaryIO, media_type: str, size: int, *, text: bool) -> bytes:
+def extract_facts(file: BinaryIO, media_type: str, size: int, *, text: bool) -> bytes:
     """Read what a file says of itself; `text`: also all that one can read in it."""
-    if (kind := DOCUMENT_BY_TYPE.get(media_type)) is not None:
+    if (file_format := DOCUMENT_BY_TYPE.get(media_type)) is not None:
         if text:
-            return packed(document_facts(kind, file))
-        return packed(Facts(pages=page_count(file) if media_type == PDF else None))
+            return encode_facts(document_facts(file_format, file))
+        return encode_facts(Facts(pages=count_pages(file) if media_type == PDF else None))
     if media_type.startswith("image/"):
-        return packed(_picture(file, size))
-    return packed(_recording(file, size))
+        return encode_facts(_picture_facts(file, size))
+    return encode_facts(_recording_facts(file, size))
 
 
-def layout_of(file: BinaryIO, media_type: str) -> bytes:
+def extract_layout(file: BinaryIO, media_type: str) -> bytes:
     """Read a document as HTML."""
-    return packed(layout_facts(DOCUMENT_BY_TYPE[media_type], file))
+    return encode_facts(layout_facts(DOCUMENT_BY_TYPE[media_type], file))
 
 
-def small_picture(file: BinaryIO, media_type: str, most: int) -> bytes:
+def make_thumbnail(file: BinaryIO, media_type: str, max_side: int) -> bytes:
     """Make a JPEG of a picture, or of the cover of a recording, with sides of at most so many pixels."""
     if not media_type.startswith("image/"):
         cover = TinyTag.get(file_obj=file, duration=False, image=True).images.any
@@ -57,44 +57,44 @@ def small_picture(file: BinaryIO, media_type: str, most: int) -> bytes:
             return b""
         file = io.BytesIO(cover.data)
     with Image.open(file) as picture:
-        picture.draft("RGB", (most, most))
-        picture.thumbnail((most, most))
-        written = io.BytesIO()
-        upright(picture).save(written, "JPEG", quality=_QUALITY)
-        return written.getvalue()
+        picture.draft("RGB", (max_side, max_side))
+        picture.thumbnail((max_side, max_side))
+        output = io.BytesIO()
+        orient_and_flatten(picture).save(output, "JPEG", quality=_JPEG_QUALITY)
+        return output.getvalue()
 
 
-def upright(picture: Image.Image) -> Image.Image:
+def orient_and_flatten(picture: Image.Image) -> Image.Image:
     """Turn a picture as its camera says, in colour or grey without transparency."""
-    turned = ImageOps.exif_transpose(picture)
-    if turned.mode in ("RGB", "L"):
-        return turned
+    rotated = ImageOps.exif_transpose(picture)
+    if rotated.mode in ("RGB", "L"):
+        return rotated
     # What shows through is white, as on paper.
-    under = Image.new("RGBA", turned.size, "white")
-    under.alpha_composite(turned.convert("RGBA"))
-    return under.convert("RGB")
+    background = Image.new("RGBA", rotated.size, "white")
+    background.alpha_composite(rotated.convert("RGBA"))
+    return background.convert("RGB")
 
 
-def _picture(file: BinaryIO, size: int) -> Facts:
-    read = _reader(file)
-    if is_boxes(read(0, 16)) and (sides := _sides_of_boxes(read, size)) is not None:
+def _picture_facts(file: BinaryIO, size: int) -> Facts:
+    read = _make_range_reader(file)
+    if is_box_format(read(0, 16)) and (sides := _heif_dimensions(read, size)) is not None:
         return Facts(width=sides[0], height=sides[1])
     file.seek(0)
     with Image.open(file) as picture:
         width, height = picture.size
-        if picture.getexif().get(0x0112, 1) >= _TURNED:
+        if picture.getexif().get(0x0112, 1) >= _MIN_SIDEWAYS_ORIENTATION:
             width, height = height, width
         return Facts(width=width, height=height)
 
 
-def _recording(file: BinaryIO, size: int) -> Facts:
-    read = _reader(file)
+def _recording_facts(file: BinaryIO, size: int) -> Facts:
+    read = _make_range_reader(file)
     head = read(0, 16)
     if head.startswith(b"\x1aE\xdf\xa3"):
         return matroska_facts(read, size)
     width = height = duration = None
-    if is_boxes(head):
-        width, height, duration = _film(read, size)
+    if is_box_format(head):
+        width, height, duration = _mp4_size_and_duration(read, size)
     title, cover = "", False
     # A recording without readable tags still plays, and is called by its file name.
     with suppress(TinyTagException):
@@ -107,44 +107,44 @@ def _recording(file: BinaryIO, size: int) -> Facts:
     return Facts(title=title, width=width, height=height, duration_ms=duration, cover=cover)
 
 
-def _reader(file: BinaryIO) -> Read:
-    def read(at: int, count: int) -> bytes:
-        file.seek(at)
+def _make_range_reader(file: BinaryIO) -> ReadAt:
+    def read(offset: int, count: int) -> bytes:
+        file.seek(offset)
         return file.read(count)
 
     return read
 
 
-def _sides_of_boxes(read: Read, size: int) -> tuple[int, int] | None:
+def _heif_dimensions(read: ReadAt, size: int) -> tuple[int, int] | None:
     """Find the sides of a HEIC or AVIF picture; of its parts the whole is the largest."""
-    found = [(0, 0)]
-    turned = False
+    dimensions = [(0, 0)]
+    is_sideways = False
     with suppress(BadFormat, struct.error):
-        [meta] = [box for box in boxes(read, 0, size) if box.kind == b"meta"]
-        [parts] = [box for box in boxes(read, meta.begin + 4, meta.end) if box.kind == b"iprp"]
-        [properties] = [box for box in boxes(read, parts.begin, parts.end) if box.kind == b"ipco"]
-        for box in boxes(read, properties.begin, properties.end):
+        [meta] = [box for box in read_boxes(read, 0, size) if box.kind == b"meta"]
+        [parts] = [box for box in read_boxes(read, meta.begin + 4, meta.end) if box.kind == b"iprp"]
+        [properties] = [box for box in read_boxes(read, parts.begin, parts.end) if box.kind == b"ipco"]
+        for box in read_boxes(read, properties.begin, properties.end):
             if box.kind == b"ispe":
-                found.append(struct.unpack(">II", read(box.begin + 4, 8)))
+                dimensions.append(struct.unpack(">II", read(box.begin + 4, 8)))
             elif box.kind == b"irot":
-                turned = bool(read(box.begin, 1)[0] & 1)
-    width, height = max(found)
+                is_sideways = bool(read(box.begin, 1)[0] & 1)
+    width, height = max(dimensions)
     if not width:
         return None
-    return (height, width) if turned else (width, height)
+    return (height, width) if is_sideways else (width, height)
 
 
-def _film(read: Read, size: int) -> tuple[int | None, int | None, int | None]:
+def _mp4_size_and_duration(read: ReadAt, size: int) -> tuple[int | None, int | None, int | None]:
     """Find width, height and duration in ms of a film."""
     width = height = duration = None
-    for moov in boxes(read, 0, size):
+    for moov in read_boxes(read, 0, size):
         if moov.kind != b"moov":
             continue
-        for box in boxes(read, moov.begin, moov.end):
+        for box in read_boxes(read, moov.begin, moov.end):
             if box.kind == b"mvhd":
-                duration = _duration(read, box)
+                duration = _mp4_duration_ms(read, box)
             elif box.kind == b"trak":
-                for track in boxes(read, box.begin, box.end):
+                for track in read_boxes(read, box.begin, box.end):
                     if track.kind == b"tkhd":
                         # After the matrix, of which the first number is 0 where it is turned by a quarter.
                         end = read(track.end - 44, 44)
@@ -154,7 +154,7 @@ def _film(read: Read, size: int) -> tuple[int | None, int | None, int | None]:
     return width, height, duration
 
 
-def _duration(read: Read, box: Box) -> int | None:
+def _mp4_duration_ms(read: ReadAt, box: Box) -> int | None:
     head = read(box.begin, 32)
     scale, length = struct.unpack_from(">IQ" if head[0] else ">II", head, 20 if head[0] else 12)
     return round(length * 1000 / scale) if scale else None

@@ -16,9 +16,9 @@ from types import CodeType, FunctionType
 from pkn_system import system
 
 _IMPORTED_BY_C = ("_strptime", "unicodedata", "copyreg")
-_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
+_STDLIB_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
 """Packages of the standard library that read foreign bytes. Others import debuggers and servers late."""
-_NEVER = (
+_NEVER_PRELOADED = (
     "tkinter",
     "PIL.ImageQt",
     "PIL.ImageTk",
@@ -37,71 +37,75 @@ def import_eagerly() -> None:
         set_filter(lambda *_: False)
 
 
-def preload_and_confine(memory_bytes: int, missed: Callable[[str], None]) -> None:
+def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]) -> None:
     """Load all codecs, and the modules that functions of the loaded libraries import; then confine.
 
-    Optional libraries that are not loaded yet stay out. Any later import fails, and `missed` gets its name,
-    since a library may hide that failure.
+    Optional libraries that are not loaded yet stay out. Any later import fails, and `on_late_import` gets
+    its name, since a library may hide that failure.
     """
-    codecs = (one.name for one in pkgutil.iter_modules(encodings.__path__, "encodings."))
-    wanted = {*_IMPORTED_BY_C, *codecs}
+    codecs = (codec.name for codec in pkgutil.iter_modules(encodings.__path__, "encodings."))
+    pending = {*_IMPORTED_BY_C, *codecs}
     absent: set[str] = set()
     seen: set[FunctionType] = set()
-    while wanted:
-        for name in sorted(wanted):
+    while pending:
+        for name in sorted(pending):
             try:
                 import_module(name)
             except ImportError:
                 # It is for another system, or it names a function.
                 absent.add(name)
-        functions = {one for one in gc.get_objects() if type(one) is FunctionType} - seen
+        functions = {candidate for candidate in gc.get_objects() if type(candidate) is FunctionType} - seen
         seen |= functions
-        wanted = {name for one in functions for name in _late_imports(one)} - sys.modules.keys() - absent
-    _fill_caches()
+        pending = (
+            {name for function in functions for name in _late_imports(function)} - sys.modules.keys() - absent
+        )
+    _fill_chardet_caches()
     system.confine(memory_bytes)
-    sys.meta_path.insert(0, _NoMoreImports(absent, missed))
+    sys.meta_path.insert(0, _ImportBlocker(absent, on_late_import))
 
 
-def _fill_caches() -> None:
+def _fill_chardet_caches() -> None:
     """Let chardet read its tables, which it does on first use, in cached functions without arguments."""
     for name, module in list(sys.modules.items()):
-        for one in list(vars(module).values()) if name.startswith("chardet.") else ():
-            if hasattr(one, "cache_info"):
+        for member in list(vars(module).values()) if name.startswith("chardet.") else ():
+            if hasattr(member, "cache_info"):
                 with suppress(TypeError):
-                    one()
+                    member()
 
 
-class _NoMoreImports:
-    def __init__(self, absent: set[str], missed: Callable[[str], None]) -> None:
+class _ImportBlocker:
+    def __init__(self, absent: set[str], on_late_import: Callable[[str], None]) -> None:
         self._absent = absent
-        self._missed = missed
+        self._on_late_import = on_late_import
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
         # A file may name an encoding that does not exist.
         if name not in self._absent and not name.startswith("encodings."):
             self._absent.add(name)
-            self._missed(name)
+            self._on_late_import(name)
         raise ModuleNotFoundError(f"{name} was not loaded before the process was confined", name=name)
 
 
 def _late_imports(function: FunctionType) -> Iterator[str]:
     library = str(function.__globals__.get("__name__")).partition(".")[0]
     if library in ("__main__", "_distutils_hack", "pkn_system") or (
-        library in sys.stdlib_module_names and library not in _PARSERS
+        library in sys.stdlib_module_names and library not in _STDLIB_PARSERS
     ):
         return
-    for name in _imports(function.__code__, function.__globals__.get("__package__")):
+    for name in _imported_modules(function.__code__, function.__globals__.get("__package__")):
         top = name.partition(".")[0]
         is_needed = library == "pknd" or top in sys.stdlib_module_names or top in sys.modules
-        if is_needed and not name.startswith(_NEVER):
+        if is_needed and not name.startswith(_NEVER_PRELOADED):
             yield name
 
 
-def _imports(code: CodeType, package: str | None) -> Iterator[str]:
+def _imported_modules(code: CodeType, package: str | None) -> Iterator[str]:
     """Name what the import statements of a function may load."""
     if _IMPORT_NAME in code.co_code[::2]:
-        steps = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
-        for level, names, step in zip(steps, steps[1:], steps[2:], strict=False):
+        instructions = [
+            instruction for instruction in dis.get_instructions(code) if instruction.opname != "EXTENDED_ARG"
+        ]
+        for level, names, step in zip(instructions, instructions[1:], instructions[2:], strict=False):
             if step.opcode == _IMPORT_NAME:
                 module = resolve_name("." * level.argval + step.argval, package)
                 yield module
@@ -109,4 +113,4 @@ def _imports(code: CodeType, package: str | None) -> Iterator[str]:
                     yield from (f"{module}.{name}" for name in names.argval)
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
-            yield from _imports(inner, package)
+            yield from _imported_modules(inner, package)

@@ -7,7 +7,7 @@ they run here, with no more than the bytes of one file. Once it has begun, the p
 its system lets it (SECURITY.md). It has at most 512 MiB and 20 seconds a file, and no environment.
 
 The daemon asks in JSON for `facts`, a `small` picture, a document's `layout` or `picture`, or its `scanned`
-pages and their `pixels` (`pknd.base.worker`).
+pages and their `render_page` (`pknd.base.worker`).
 The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and gets
 them (`B`). It reports failures for the log (`F`).
 """
@@ -26,20 +26,20 @@ from pknd.base.worker import Pipes
 from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
 READ, BYTES, FAILED = b"R", b"B", b"F"
-PART = struct.Struct(">QI")
-MEMORY_BYTES = 512 * 1024 * 1024
-SECONDS = 20
+BYTE_RANGE = struct.Struct(">QI")
+MAX_MEMORY_BYTES = 512 * 1024 * 1024
+TIMEOUT_SECONDS = 20
 MAX_READ_BYTES = 1024 * 1024
 _BUFFER_BYTES = 64 * 1024
 
 
-class _Far(io.RawIOBase):
+class _PipedFile(io.RawIOBase):
     """A file that the daemon reads for this process."""
 
     def __init__(self, pipes: Pipes, size: int) -> None:
         self._pipes = pipes
         self._size = size
-        self._at = 0
+        self._position = 0
 
     def readable(self) -> bool:
         return True
@@ -48,35 +48,35 @@ class _Far(io.RawIOBase):
         return True
 
     def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
-        at = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._at, io.SEEK_END: self._size}[whence]
-        if at < 0:
+        position = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._position, io.SEEK_END: self._size}[whence]
+        if position < 0:
             raise OSError("a place before the first byte")
-        self._at = at
-        return at
+        self._position = position
+        return position
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
-        count = min(len(buffer), self._size - self._at, MAX_READ_BYTES)
+        count = min(len(buffer), self._size - self._position, MAX_READ_BYTES)
         if count <= 0:
             return 0
-        self._pipes.send(READ, PART.pack(self._at, count))
+        self._pipes.send(READ, BYTE_RANGE.pack(self._position, count))
         _, data = self._pipes.receive()
         buffer[: len(data)] = data
-        self._at += len(data)
+        self._position += len(data)
         return len(data)
 
 
 def serve(pipes: Pipes, formats: str = "media") -> None:
     """Answer until there is nothing more."""
     import_eagerly()
-    answered = {"media": _media_answers, "feeds": _feed_answers, "articles": _article_answers}[formats]()
-    preload_and_confine(MEMORY_BYTES, lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
+    handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[formats]()
+    preload_and_confine(MAX_MEMORY_BYTES, lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
 
-    def answer(data: bytes) -> bytes:
-        asked = json.loads(data)
-        system.end_in_seconds(SECONDS)
-        file = io.BufferedReader(_Far(pipes, asked["size"]), _BUFFER_BYTES)
+    def handle_request(data: bytes) -> bytes:
+        request = json.loads(data)
+        system.end_in_seconds(TIMEOUT_SECONDS)
+        file = io.BufferedReader(_PipedFile(pipes, request["size"]), _BUFFER_BYTES)
         try:
-            return answered[asked["do"]](file, asked)
+            return handlers[request["do"]](file, request)
         # The libraries raise whatever a damaged file makes them raise.
         except Exception as error:
             # Not its message, which may quote a private file.
@@ -85,41 +85,43 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
         finally:
             system.end_in_seconds(0)
 
-    pipes.serve(answer)
+    pipes.serve(handle_request)
 
 
-_Answers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
+_Handlers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
 
 
-def _media_answers() -> _Answers:
-    from pknd.formats.media.documents.layouts import picture_in
-    from pknd.formats.media.parsers import facts_of, layout_of, small_picture
-    from pknd.formats.media.scans import pixels, scanned_pages
+def _media_handlers() -> _Handlers:
+    from pknd.formats.media.documents.layouts import extract_picture
+    from pknd.formats.media.parsers import extract_facts, extract_layout, make_thumbnail
+    from pknd.formats.media.scans import flag_scanned_pages, render_page
 
     return {
-        "facts": lambda file, asked: facts_of(file, asked["type"], asked["size"], text=asked["text"]),
-        "layout": lambda file, asked: layout_of(file, asked["type"]),
-        "picture": lambda file, asked: picture_in(file, asked["name"]),
-        "small": lambda file, asked: small_picture(file, asked["type"], asked["most"]),
-        "scanned": lambda file, asked: scanned_pages(file, asked["type"]),
-        "pixels": lambda file, asked: pixels(file, asked["type"], *asked["page"]),
+        "facts": lambda file, request: extract_facts(
+            file, request["type"], request["size"], text=request["text"]
+        ),
+        "layout": lambda file, request: extract_layout(file, request["type"]),
+        "picture": lambda file, request: extract_picture(file, request["name"]),
+        "small": lambda file, request: make_thumbnail(file, request["type"], request["most"]),
+        "scanned": lambda file, request: flag_scanned_pages(file, request["type"]),
+        "pixels": lambda file, request: render_page(file, request["type"], *request["page"]),
     }
 
 
-def _feed_answers() -> _Answers:
-    from pknd.formats.media.feed_lists import read_list
-    from pknd.formats.media.feeds import read_feed
+def _feed_handlers() -> _Handlers:
+    from pknd.formats.media.feed_lists import parse_opml
+    from pknd.formats.media.feeds import parse_feed
 
     return {
-        "feed": lambda file, asked: read_feed(file.read(), asked["address"], asked["type"]),
-        "list": lambda file, _: read_list(file.read()),
+        "feed": lambda file, request: parse_feed(file.read(), request["address"], request["type"]),
+        "list": lambda file, _: parse_opml(file.read()),
     }
 
 
-def _article_answers() -> _Answers:
+def _article_handlers() -> _Handlers:
     from pknd.formats.media.articles import read_article
 
-    return {"article": lambda file, asked: read_article(file.read(), asked["address"])}
+    return {"article": lambda file, request: read_article(file.read(), request["address"])}
 
 
 if __name__ == "__main__":

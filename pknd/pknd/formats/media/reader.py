@@ -11,11 +11,11 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
 from pknd.base.worker import Pipes, ProcessKilled, Worker, WorkerFailed
-from pknd.formats.media.facts import SIDES, Facts, unpacked
-from pknd.formats.media.process import BYTES, FAILED, MAX_READ_BYTES, PART, READ, SECONDS
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.facts import SIZE_HEADER, Facts, decode_facts
+from pknd.formats.media.process import BYTE_RANGE, BYTES, FAILED, MAX_READ_BYTES, READ, TIMEOUT_SECONDS
+from pknd.formats.missing_text import ExtractionProblem
 
-Read = Callable[[int, int], bytes]
+RangeReader = Callable[[int, int], bytes]
 """Reads so many bytes from a place on, fewer at the end."""
 IDLE_SECONDS = 30
 """An import asks again within this; a process that waits costs 60 MB."""
@@ -27,20 +27,22 @@ _MAX_LOGGED_FAILURES = 5
 """Lines in the log for one file."""
 _MAX_TRIES = 2
 _MAX_PAGES = 100_000
-_KINDS = ("image/", "audio/", "video/")
-_OTHERS = frozenset({PDF, "application/ogg"})
+_MEDIA_TYPE_PREFIXES = ("image/", "audio/", "video/")
+_OTHER_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
 
 
-def is_medium(media_type: str) -> bool:
+def has_media_facts(media_type: str) -> bool:
     """Tell whether a file of this type states a size, a duration or a number of PDF pages."""
-    return (media_type.startswith(_KINDS) and media_type != "image/svg+xml") or media_type in _OTHERS
+    return (
+        media_type.startswith(_MEDIA_TYPE_PREFIXES) and media_type != "image/svg+xml"
+    ) or media_type in _OTHER_MEDIA_TYPES
 
 
-class Pixels(NamedTuple):
+class PageImage(NamedTuple):
     width: int
     height: int
     grey: bytes
-    typed: str
+    embedded_text: str
 
 
 class MediaReader:
@@ -55,72 +57,79 @@ class MediaReader:
         self._worker = Worker(
             "pknd.formats.media.process",
             formats,
-            seconds=SECONDS + _GRACE_SECONDS,
+            seconds=TIMEOUT_SECONDS + _GRACE_SECONDS,
             start_seconds=_START_SECONDS,
             idle_seconds=IDLE_SECONDS,
         )
 
     @property
-    def process(self) -> int | None:
+    def pid(self) -> int | None:
         """The number of the process."""
         return self._worker.pid
 
-    def facts(self, media_type: str, read: Read, size: int, *, text: bool = True) -> Facts | None:
+    def read_facts(self, media_type: str, read: RangeReader, size: int, *, text: bool = True) -> Facts | None:
         """Read what a file says of itself; None where it cannot be read. Blocking, for a thread. `text`: also
         all that one can read in it, which may take seconds."""
-        return _facts(self.ask({"do": "facts", "type": media_type, "size": size, "text": text}, read, size))
+        return _decode_reply(
+            self.send_request({"do": "facts", "type": media_type, "size": size, "text": text}, read, size)
+        )
 
-    def document(self, kind: FileFormat, read: Read, size: int) -> Facts:
+    def read_document(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
         """Read the text, title and date of a document, or why that fails. Blocking, for a thread."""
-        return self.facts(kind.media_type, read, size) or Facts(problem=Problem.READER)
+        return self.read_facts(file_format.media_type, read, size) or Facts(problem=ExtractionProblem.READER)
 
-    def layout(self, kind: FileFormat, read: Read, size: int) -> Facts:
+    def read_layout(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
         """Read a document as HTML, in place of its text. Blocking, for a thread."""
-        answer = self.ask({"do": "layout", "type": kind.media_type, "size": size}, read, size)
-        return _facts(answer) or Facts(problem=Problem.READER)
+        answer = self.send_request({"do": "layout", "type": file_format.media_type, "size": size}, read, size)
+        return _decode_reply(answer) or Facts(problem=ExtractionProblem.READER)
 
-    def picture(self, name: str, read: Read, size: int) -> bytes | None:
+    def extract_picture(self, name: str, read: RangeReader, size: int) -> bytes | None:
         """Unpack one of the `pictures` of a layout. Blocking, for a thread."""
-        return self.ask({"do": "picture", "name": name, "size": size}, read, size) or None
+        return self.send_request({"do": "picture", "name": name, "size": size}, read, size) or None
 
-    def small_picture(self, media_type: str, read: Read, size: int, *, most: int) -> bytes | None:
+    def make_thumbnail(self, media_type: str, read: RangeReader, size: int, *, max_side: int) -> bytes | None:
         """Make a small JPEG of a picture or a cover; None where there is none. Blocking, for a thread."""
-        request = {"do": "small", "type": media_type, "size": size, "most": most}
-        return self.ask(request, read, size) or None
+        request = {"do": "small", "type": media_type, "size": size, "most": max_side}
+        return self.send_request(request, read, size) or None
 
-    def scanned_pages(self, media_type: str, read: Read, size: int) -> list[int] | None:
+    def find_scanned_pages(self, media_type: str, read: RangeReader, size: int) -> list[int] | None:
         """List the numbers of the pages that are pictures; None if that fails. Blocking, for a thread."""
-        answer = self.ask({"do": "scanned", "type": media_type, "size": size}, read, size)
-        return [number for number, is_so in enumerate(answer[:_MAX_PAGES], 1) if is_so] if answer else None
+        answer = self.send_request({"do": "scanned", "type": media_type, "size": size}, read, size)
+        return (
+            [number for number, is_scan in enumerate(answer[:_MAX_PAGES], 1) if is_scan] if answer else None
+        )
 
-    def pixels(self, media_type: str, read: Read, size: int, *page: float) -> Pixels | None:
-        """Draw a page as `scans.pixels` does; None if that fails. Blocking, for a thread."""
-        answer = self.ask({"do": "pixels", "type": media_type, "size": size, "page": page}, read, size) or b""
-        width, height = SIDES.unpack_from(answer.ljust(SIDES.size, b"\0"))
-        if not SIDES.size < (end := SIDES.size + width * height) <= len(answer):
+    def render_page(self, media_type: str, read: RangeReader, size: int, *page: float) -> PageImage | None:
+        """Draw a page as `scans.render_page` does; None if that fails. Blocking, for a thread."""
+        answer = (
+            self.send_request({"do": "pixels", "type": media_type, "size": size, "page": page}, read, size)
+            or b""
+        )
+        width, height = SIZE_HEADER.unpack_from(answer.ljust(SIZE_HEADER.size, b"\0"))
+        if not SIZE_HEADER.size < (end := SIZE_HEADER.size + width * height) <= len(answer):
             return None
-        return Pixels(width, height, answer[SIDES.size : end], answer[end:].decode(errors="replace"))
+        return PageImage(width, height, answer[SIZE_HEADER.size : end], answer[end:].decode(errors="replace"))
 
     def close(self) -> None:
         """End the process; who waits for it gets nothing."""
         self._worker.close()
 
-    def ask(self, request: dict[str, object], read: Read, size: int) -> bytes | None:
+    def send_request(self, request: dict[str, object], read: RangeReader, size: int) -> bytes | None:
         """Let the process do what a request says with a file; None or nothing where it cannot. Blocking."""
         media_type, failures = str(request.get("type")), itertools.count()
 
-        def on_message(pipes: Pipes, letter: bytes, data: bytes) -> None:
-            if letter == FAILED:
+        def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:
+            if message_kind == FAILED:
                 if next(failures) < _MAX_LOGGED_FAILURES:
                     why = data[:100].decode("ascii", "replace")
                     log.event("media.failed", LogLevel.INFO, type=media_type, why=why)
                 return
-            if letter != READ or len(data) != PART.size:
+            if message_kind != READ or len(data) != BYTE_RANGE.size:
                 raise WorkerFailed("the message is of an unknown kind")
-            at, count = PART.unpack(data)
-            if count > MAX_READ_BYTES or at + count > size:
+            offset, count = BYTE_RANGE.unpack(data)
+            if count > MAX_READ_BYTES or offset + count > size:
                 raise WorkerFailed("the process asked for too much")
-            pipes.send(BYTES, read(at, count))
+            pipes.send(BYTES, read(offset, count))
 
         for _ in range(_MAX_TRIES):
             try:
@@ -134,8 +143,8 @@ class MediaReader:
         return None
 
 
-def _facts(answer: bytes | None) -> Facts | None:
+def _decode_reply(answer: bytes | None) -> Facts | None:
     try:
-        return unpacked(answer) if answer else None
+        return decode_facts(answer) if answer else None
     except ValueError:
         return None

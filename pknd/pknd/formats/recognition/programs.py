@@ -15,25 +15,25 @@ from pknd.base.worker import ONE_THREAD, ProcessKilled, is_kill
 
 NICENESS = 10
 """A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
-_MEMORY_BYTES = 2 * 1024**3
+_MAX_MEMORY_BYTES = 2 * 1024**3
 """Address space. The libraries of ffmpeg alone take a third of it."""
-_SECONDS = 600.0
+_TIMEOUT_SECONDS = 600.0
 """For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
-_FFMPEG_SIGNALLED = 255
+_FFMPEG_SIGTERM_STATUS = 255
 """ffmpeg catches SIGTERM, and then ends with this status."""
 UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
-LANGUAGE = "language"
+LANGUAGE_PACK = "language"
 _INSTALLERS = {
-    "apt-get": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE: "tesseract-ocr-{dashed}"}),
-    "dnf": ("sudo dnf install", {"ffmpeg": "ffmpeg-free", LANGUAGE: "tesseract-langpack-{code}"}),
-    "pacman": ("sudo pacman -S", {LANGUAGE: "tesseract-data-{code}"}),
+    "apt-get": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE_PACK: "tesseract-ocr-{dashed}"}),
+    "dnf": ("sudo dnf install", {"ffmpeg": "ffmpeg-free", LANGUAGE_PACK: "tesseract-langpack-{code}"}),
+    "pacman": ("sudo pacman -S", {LANGUAGE_PACK: "tesseract-data-{code}"}),
     "winget": ("winget install", {"tesseract": "UB-Mannheim.TesseractOCR", "ffmpeg": "Gyan.FFmpeg"}),
-    "brew": ("brew install", {LANGUAGE: "tesseract-lang"}),
+    "brew": ("brew install", {LANGUAGE_PACK: "tesseract-lang"}),
 }
 """Each package manager's command, and its names of packages where they differ. A Mac's `apt` is Java's."""
 
 
-class Missing(Exception):
+class MissingDependency(Exception):
     """Something must be installed first. `command` does that."""
 
     def __init__(self, problem: str, command: str | None = None) -> None:
@@ -45,11 +45,11 @@ class NoSound(Exception):
     """A film has no sound track."""
 
 
-class FileFailed(Exception):
+class RecognitionFailed(Exception):
     """One file cannot be recognised. The message says why."""
 
 
-class UnknownFormat(FileFailed):
+class UnknownFormat(RecognitionFailed):
     """A program could not decode its input."""
 
     def __init__(self) -> None:
@@ -59,38 +59,48 @@ class UnknownFormat(FileFailed):
 def install_command(program: str | None, languages: Sequence[str] = ()) -> str | None:
     """Write the command that installs a program and packs for tesseract; None if there is none."""
     command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
-    packs = (names.get(LANGUAGE, "").format(code=one, dashed=one.replace("_", "-")) for one in languages)
+    packs = (
+        names.get(LANGUAGE_PACK, "").format(code=language, dashed=language.replace("_", "-"))
+        for language in languages
+    )
     packages = dict.fromkeys(filter(None, (program and names.get(program, program), *packs)))
     return " ".join((command, *packages)) if packages else None
 
 
-class Output:
+class ProgramOutput:
     """The output of a running program."""
 
-    def __init__(self, process: Popen[bytes], given: Iterable[bytes], stopped: threading.Event) -> None:
+    def __init__(
+        self, process: Popen[bytes], input_chunks: Iterable[bytes], stopped: threading.Event
+    ) -> None:
         self._process = process
         self._stopped = stopped
-        self._failure: Exception | None = None
-        self._feeder = threading.Thread(target=self._feed, args=(given,), name="pkn-feed", daemon=True)
-        self._feeder.start()
+        self._input_error: Exception | None = None
+        self._input_thread = threading.Thread(
+            target=self._write_input, args=(input_chunks,), name="pkn-feed", daemon=True
+        )
+        self._input_thread.start()
 
     def read(self, count: int) -> bytes:
-        """Read so many bytes, or fewer at the end. Raises FileFailed, ProcessKilled or the input's error."""
-        timer = threading.Timer(_SECONDS, self._process.kill)
+        """Read so many bytes, or fewer at the end.
+
+        Raises RecognitionFailed, ProcessKilled or the input's error.
+        """
+        timer = threading.Timer(_TIMEOUT_SECONDS, self._process.kill)
         timer.start()
         try:
             data = cast("IO[bytes]", self._process.stdout).read(count)
             status = self._process.wait() if len(data) < count else 0
-            is_late = timer.finished.is_set()
+            is_timed_out = timer.finished.is_set()
         finally:
             timer.cancel()
-        if self._failure is not None:
-            raise self._failure
-        if status and is_late:
-            raise FileFailed("it takes too long")
+        if self._input_error is not None:
+            raise self._input_error
+        if status and is_timed_out:
+            raise RecognitionFailed("it takes too long")
         if status and self._stopped.is_set():
-            raise FileFailed("its reading was stopped")
-        if is_kill(status) or status == _FFMPEG_SIGNALLED:
+            raise RecognitionFailed("its reading was stopped")
+        if is_kill(status) or status == _FFMPEG_SIGTERM_STATUS:
             raise ProcessKilled
         if status:
             raise UnknownFormat
@@ -99,25 +109,25 @@ class Output:
     def close(self) -> None:
         self._process.kill()
         self._process.wait()
-        self._feeder.join()
+        self._input_thread.join()
         cast("IO[bytes]", self._process.stdout).close()
 
-    def _feed(self, given: Iterable[bytes]) -> None:
+    def _write_input(self, input_chunks: Iterable[bytes]) -> None:
         # A program that has read enough, or has failed, closes its input.
         with suppress(OSError), cast("IO[bytes]", self._process.stdin) as pipe:
-            chunks = iter(given)
-            while (chunk := self._next(chunks)) is not None:
+            chunks = iter(input_chunks)
+            while (chunk := self._next_chunk(chunks)) is not None:
                 pipe.write(chunk)
 
-    def _next(self, chunks: Iterator[bytes]) -> bytes | None:
+    def _next_chunk(self, chunks: Iterator[bytes]) -> bytes | None:
         try:
             return next(chunks, None)
         except Exception as error:  # The reading thread raises it.
-            self._failure = error
+            self._input_error = error
             return None
 
 
-class Runner:
+class ProgramRunner:
     """Runner of one program at a time, at low priority and within limits. Any thread may `close` it."""
 
     def __init__(self) -> None:
@@ -125,21 +135,21 @@ class Runner:
         self._closed = threading.Event()
 
     @contextmanager
-    def running(self, command: Sequence[str], given: Iterable[bytes] = ()) -> Iterator[Output]:
-        """Start a program that reads `given`. Raises Missing if it does not start."""
+    def start(self, command: Sequence[str], input_chunks: Iterable[bytes] = ()) -> Iterator[ProgramOutput]:
+        """Start a program that reads `input_chunks`. Raises MissingDependency if it does not start."""
         environment = {**os.environ, **ONE_THREAD}
         try:
             process = system.start_apart(
                 command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL
             )
         except OSError as error:
-            raise Missing(f"{command[0]} does not start: {error.strerror}") from error
+            raise MissingDependency(f"{command[0]} does not start: {error.strerror}") from error
         self._process = process
         if self._closed.is_set():
             process.kill()
         # It has no input yet.
-        system.restrain(process.pid, NICENESS, _MEMORY_BYTES)
-        output = Output(process, given, self._closed)
+        system.restrain(process.pid, NICENESS, _MAX_MEMORY_BYTES)
+        output = ProgramOutput(process, input_chunks, self._closed)
         try:
             yield output
         finally:

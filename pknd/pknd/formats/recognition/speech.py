@@ -11,16 +11,30 @@ from pkn_protocol.amounts import format_duration
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD, ProcessKilled, Worker, WorkerFailed
-from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError, Published, raise_failure
-from pknd.formats.media.reader import Read
-from pknd.formats.recognition.programs import FileFailed, Missing, Runner, install_command
-from pknd.formats.recognition.sound import windows
-from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
+from pknd.formats.hub.download import (
+    CONFIG_FILE,
+    TOKENIZER_FILE,
+    WEIGHTS_FILE,
+    ModelError,
+    PublishedModel,
+    raise_failure,
+)
+from pknd.formats.media.reader import RangeReader
+from pknd.formats.recognition.programs import (
+    MissingDependency,
+    ProgramRunner,
+    RecognitionFailed,
+    install_command,
+)
+from pknd.formats.recognition.sound import transcribe_windows
+from pknd.formats.recognition.steps import WINDOW_SECONDS, RecognitionStep
 
-_TOKENIZER = "27fc476bfe7f17299480be2273fc0608e4d5a99aba2ab5dec5374b4482d1a566"
-PUBLISHED = {
-    name: Published(
-        f"openai/whisper-{name}", revision, {CONFIG: config, TOKENIZER: _TOKENIZER, WEIGHTS: weights}
+_TOKENIZER_DIGEST = "27fc476bfe7f17299480be2273fc0608e4d5a99aba2ab5dec5374b4482d1a566"
+WHISPER_MODELS = {
+    name: PublishedModel(
+        f"openai/whisper-{name}",
+        revision,
+        {CONFIG_FILE: config, TOKENIZER_FILE: _TOKENIZER_DIGEST, WEIGHTS_FILE: weights},
     )
     for name, revision, config, weights in (
         (
@@ -44,63 +58,69 @@ PUBLISHED = {
     )
 }
 _MAX_RECORDING_SECONDS = 12 * 3600
-_WINDOW_SECONDS = 900.0
+_WINDOW_TIMEOUT_SECONDS = 900.0
 """Time for one window. It needs a few seconds, but all other programs come first."""
 _IDLE_SECONDS = 60.0
 
 
 def find_ffmpeg() -> str:
-    """Return the path of ffmpeg. Raises Missing if speech lacks that or the library."""
+    """Return the path of ffmpeg. Raises MissingDependency if speech lacks that or the library."""
     if find_spec("ctranslate2") is None:
         problem = "recordings need pkn's extra for speech; add it in the folder that you installed pkn from"
         # uv leaves this file beside a tool that it has installed.
         is_tool = Path(sys.prefix, "uv-receipt.toml").exists()
-        raise Missing(problem, "uv run start.py --speech" if is_tool else "pip install '.[speech]'")
+        raise MissingDependency(problem, "uv run start.py --speech" if is_tool else "pip install '.[speech]'")
     if (program := find_program("ffmpeg")) is None:
-        raise Missing("recordings need the program ffmpeg", install_command("ffmpeg"))
+        raise MissingDependency("recordings need the program ffmpeg", install_command("ffmpeg"))
     return program
 
 
 class Whisper:
     """A model in a process that ends when it is unused."""
 
-    def __init__(self, runner: Runner, ffmpeg: str, folder: Path) -> None:
+    def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path) -> None:
         self._runner, self._ffmpeg = runner, ffmpeg
-        self._has_worked = False
+        self._has_succeeded = False
         self.worker = Worker(
             "pknd.formats.recognition.whisper",
             str(folder),
-            seconds=_WINDOW_SECONDS,
+            seconds=_WINDOW_TIMEOUT_SECONDS,
             idle_seconds=_IDLE_SECONDS,
             environment=ONE_THREAD,
         )
 
-    def steps(
-        self, read: Read, size: int, start: int, stop: int | None, duration_ms: int | None
-    ) -> Iterator[Step]:
-        """Recognise a file between two seconds. Raises FileFailed, NoSound or ModelError."""
+    def recognise(
+        self, read: RangeReader, size: int, start: int, stop: int | None, duration_ms: int | None
+    ) -> Iterator[RecognitionStep]:
+        """Recognise a file between two seconds. Raises RecognitionFailed, NoSound or ModelError."""
         end, problems = start, list[str]()
-        heard = windows(self._runner, self._ffmpeg, read, size, start, stop, self._hear, problems.append)
-        for first, end, words in heard:
-            if first >= _MAX_RECORDING_SECONDS:
-                raise FileFailed(f"pkn recognises only its first {_MAX_RECORDING_SECONDS // 3600} hours")
-            text = words.decode(errors="replace")
-            yield Step(
-                [Paragraph(first, text)], end, min(1000 * end / duration_ms, 1) if duration_ms else None
+        results = transcribe_windows(
+            self._runner, self._ffmpeg, read, size, start, stop, self._transcribe, problems.append
+        )
+        for window_start, end, encoded_text in results:
+            if window_start >= _MAX_RECORDING_SECONDS:
+                raise RecognitionFailed(
+                    f"pkn recognises only its first {_MAX_RECORDING_SECONDS // 3600} hours"
+                )
+            text = encoded_text.decode(errors="replace")
+            yield RecognitionStep(
+                [Paragraph(window_start, text)],
+                end,
+                min(1000 * end / duration_ms, 1) if duration_ms else None,
             )
         if not stop and 2 * end + WINDOW_SECONDS < (seconds := (duration_ms or 0) // 1000):
             problems.append(f"its sound ends at {format_duration(end)} of {format_duration(seconds)}")
         if problems and not stop:
-            yield Step([], end + 1, 1, "; ".join(problems))
+            yield RecognitionStep([], end + 1, 1, "; ".join(problems))
 
-    def _hear(self, samples: bytes) -> bytes:
+    def _transcribe(self, samples: bytes) -> bytes:
         try:
             reply = self.worker.ask(samples, raise_failure)
         except WorkerFailed as error:
-            if self._has_worked and isinstance(error, ProcessKilled):
+            if self._has_succeeded and isinstance(error, ProcessKilled):
                 raise
             # A model that has worked before must not hold up the other files.
-            failure = FileFailed if self._has_worked else ModelError
+            failure = RecognitionFailed if self._has_succeeded else ModelError
             raise failure(f"the model's process failed ({error})") from error
-        self._has_worked = True
+        self._has_succeeded = True
         return reply

@@ -11,11 +11,11 @@ WINDOW_SECONDS = 30
 """The longest sound of one step, and so of one paragraph."""
 
 
-class Step(NamedTuple):
-    """The paragraphs before the position `end`. `share` is the part of the file that is done, if known."""
+class RecognitionStep(NamedTuple):
+    """The paragraphs before the position `end`. `progress` is the part of the file that is done, if known."""
 
     paragraphs: Sequence[Paragraph]
     end: int
-    share: float | None
+    progress: float | None
     problem: str | None = None
     """The reason why this stretch could not be read."""

@@ -19,74 +19,78 @@ import numpy as np
 
 from pkn_system import system
 from pknd.base.worker import Pipes
-from pknd.formats.hub.download import CONFIG, FAILED, TOKENIZER, WEIGHTS
+from pknd.formats.hub.download import CONFIG_FILE, FAILED, TOKENIZER_FILE, WEIGHTS_FILE
 from pknd.formats.hub.tensors import Floats
-from pknd.formats.recognition.conversion import convert, vocabulary_of
+from pknd.formats.recognition.model_conversion import convert_model, load_vocabulary
 from pknd.formats.recognition.programs import NICENESS
-from pknd.formats.recognition.sound import COUNT_BYTES, RATE
+from pknd.formats.recognition.sound import SAMPLE_COUNT_BYTES, SAMPLE_RATE
 from pknd.formats.recognition.steps import WINDOW_SECONDS
-from pknd.formats.recognition.timestamps import finished
+from pknd.formats.recognition.timestamps import measure_finished_part
 
-_MEMORY_BYTES = 6 * 1024**3
+_MAX_MEMORY_BYTES = 6 * 1024**3
 """Address space, which also suffices for a large model."""
-_FRAME, _HOP = 400, 160
-_SILENT = 1e-3
+_FRAME_SAMPLES, _HOP_SAMPLES = 400, 160
+_MAX_SILENT_AMPLITUDE = 1e-3
 """Sound that never exceeds this share of the full scale is not given to the model."""
 _MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4
 """In silence and hum Whisper invents words, or repeats them. These limits are those of its makers."""
 _MAX_INVENTED_BYTES = 60
 """Whisper can be sure of a short invention, such as "Thanks for watching!"."""
-_AGAINST_LOOPS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
+_NO_REPEAT_OPTIONS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
 """For a second try. In the first they would change what a speaker really says twice."""
-_MIN_ADVANCE_SAMPLES = 3 * RATE
+_MIN_ADVANCE_SAMPLES = 3 * SAMPLE_RATE
 """Bounds how often a moment without speech is heard."""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
-_BYTE_OF = {chr(byte): byte for byte in _PRINTABLE} | {
+_BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE} | {
     chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
 }
 """The tokenizer writes each byte as a printable character."""
 
 
-class Heard(NamedTuple):
-    """The sentences of a window's first `done` samples, and the model's opinion of them."""
+class WindowTranscript(NamedTuple):
+    """The sentences of a window's first `samples_done` samples, and the model's opinion of them."""
 
     sentences: list[bytes]
-    done: int
-    no_speech: float
+    samples_done: int
+    no_speech_probability: float
     likelihood: float
 
 
-class Model:
+class WhisperModel:
     def __init__(self, folder: Path) -> None:
-        config = json.loads((folder / CONFIG).read_bytes())
-        tokens = vocabulary_of(folder / TOKENIZER)
-        self._first_time = 1 + next(number for number, one in tokens.items() if one == "<|notimestamps|>")
+        config = json.loads((folder / CONFIG_FILE).read_bytes())
+        tokens = load_vocabulary(folder / TOKENIZER_FILE)
+        self._first_timestamp_id = 1 + next(
+            number for number, token in tokens.items() if token == "<|notimestamps|>"
+        )
         # This takes two seconds, and leaves no second copy of the model to keep up to date.
         with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:
-            convert(config, tokens, folder / WEIGHTS, converted)
+            convert_model(config, tokens, folder / WEIGHTS_FILE, converted)
             self._whisper = ctranslate2.models.Whisper(converted, compute_type="auto", intra_threads=1)
         self._filters = _mel_filters(config["num_mel_bins"])
 
-    def answer(self, request: bytes) -> bytes:
-        samples = samples_of(request)
-        if np.abs(samples).max() <= _SILENT:
-            return len(samples).to_bytes(COUNT_BYTES, "big")
-        heard = self.heard(samples)
-        sentences = (one for one, _ in groupby(heard.sentences) if not _is_repetition(one))
+    def handle_request(self, request: bytes) -> bytes:
+        samples = decode_samples(request)
+        if np.abs(samples).max() <= _MAX_SILENT_AMPLITUDE:
+            return len(samples).to_bytes(SAMPLE_COUNT_BYTES, "big")
+        transcript = self.transcribe(samples)
+        sentences = (
+            sentence for sentence, _ in groupby(transcript.sentences) if not _is_repetition(sentence)
+        )
         text = b" ".join(sentences)
-        is_doubtful = heard.likelihood < _MIN_LIKELIHOOD or len(text) <= _MAX_INVENTED_BYTES
-        if (heard.no_speech > _MAX_NO_SPEECH and is_doubtful) or _is_repetition(text):
-            return max(heard.done, _MIN_ADVANCE_SAMPLES).to_bytes(COUNT_BYTES, "big")
-        return heard.done.to_bytes(COUNT_BYTES, "big") + text
+        is_doubtful = transcript.likelihood < _MIN_LIKELIHOOD or len(text) <= _MAX_INVENTED_BYTES
+        if (transcript.no_speech_probability > _MAX_NO_SPEECH and is_doubtful) or _is_repetition(text):
+            return max(transcript.samples_done, _MIN_ADVANCE_SAMPLES).to_bytes(SAMPLE_COUNT_BYTES, "big")
+        return transcript.samples_done.to_bytes(SAMPLE_COUNT_BYTES, "big") + text
 
-    def heard(self, samples: Floats) -> Heard:
+    def transcribe(self, samples: Floats) -> WindowTranscript:
         """Let the model time its sentences. Without times, it often stops after the first of them."""
         whisper = self._whisper
-        encoded = whisper.encode(ctranslate2.StorageView.from_array(self._features(samples)))
+        encoded = whisper.encode(ctranslate2.StorageView.from_array(self._mel_spectrogram(samples)))
         task = (
             [whisper.detect_language(encoded)[0][0][0], "<|transcribe|>"] if whisper.is_multilingual else []
         )
-        for options in ({}, _AGAINST_LOOPS):
+        for options in ({}, _NO_REPEAT_OPTIONS):
             [result] = whisper.generate(
                 encoded,
                 [["<|startoftranscript|>", *task]],
@@ -95,31 +99,37 @@ class Model:
                 return_no_speech_prob=True,
                 **options,
             )
-            heard = self._read(result, len(samples))
-            if heard.no_speech > _MAX_NO_SPEECH or not _is_repetition(b" ".join(heard.sentences)):
+            transcript = self._parse_result(result, len(samples))
+            if transcript.no_speech_probability > _MAX_NO_SPEECH or not _is_repetition(
+                b" ".join(transcript.sentences)
+            ):
                 break
-        return heard
+        return transcript
 
-    def _read(self, result: Any, count: int) -> Heard:
-        ticks = [number - self._first_time for number in result.sequences_ids[0]]
-        kept, done = finished(ticks, count)
+    def _parse_result(self, result: Any, sample_count: int) -> WindowTranscript:
+        ticks = [number - self._first_timestamp_id for number in result.sequences_ids[0]]
+        token_count, samples_done = measure_finished_part(ticks, sample_count)
         sentences = [
-            bytes(_BYTE_OF[char] for token in group for char in token).strip()
-            for is_special, group in groupby(result.sequences[0][:kept], lambda token: token.startswith("<|"))
+            bytes(_BYTE_BY_CHAR[char] for token in group for char in token).strip()
+            for is_special, group in groupby(
+                result.sequences[0][:token_count], lambda token: token.startswith("<|")
+            )
             if not is_special
         ]
-        return Heard(sentences, done, result.no_speech_prob, result.scores[0])
+        return WindowTranscript(sentences, samples_done, result.no_speech_prob, result.scores[0])
 
-    def _features(self, samples: Floats) -> Floats:
+    def _mel_spectrogram(self, samples: Floats) -> Floats:
         """Compute the logarithmic mel spectrogram that the model was trained on."""
-        padded = np.pad(np.pad(samples, (0, RATE * WINDOW_SECONDS - len(samples))), _FRAME // 2, "reflect")
-        frames = np.lib.stride_tricks.sliding_window_view(padded, _FRAME)[::_HOP][:-1]
-        power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME + 1)[:-1].astype(np.float32))) ** 2
+        padded = np.pad(
+            np.pad(samples, (0, SAMPLE_RATE * WINDOW_SECONDS - len(samples))), _FRAME_SAMPLES // 2, "reflect"
+        )
+        frames = np.lib.stride_tricks.sliding_window_view(padded, _FRAME_SAMPLES)[::_HOP_SAMPLES][:-1]
+        power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME_SAMPLES + 1)[:-1].astype(np.float32))) ** 2
         levels = np.log10(np.maximum(self._filters @ power.T, 1e-10))
         return np.ascontiguousarray([(np.maximum(levels, levels.max() - 8) + 4) / 4], np.float32)
 
 
-def samples_of(sound: bytes) -> Floats:
+def decode_samples(sound: bytes) -> Floats:
     """Scale samples of 16 bits to the model's range, from -1 to 1."""
     return np.frombuffer(sound, "<i2").astype(np.float32) / np.float32(32768)
 
@@ -131,21 +141,22 @@ def _is_repetition(text: bytes) -> bool:
 def _mel_filters(count: int) -> Floats:
     """Make triangles of equal area on Slaney's scale, which is linear up to 1 kHz and then logarithmic."""
     step = np.log(6.4) / 27
-    mels = np.linspace(0, 15 + np.log(RATE / 2000) / step, count + 2)
+    mels = np.linspace(0, 15 + np.log(SAMPLE_RATE / 2000) / step, count + 2)
     corners = np.where(mels < 15, mels * 200 / 3, 1000 * np.exp((mels - 15) * step))
-    frequencies = np.fft.rfftfreq(_FRAME, 1 / RATE)
-    triangles = (corners[at : at + 3] for at in range(count))
+    frequencies = np.fft.rfftfreq(_FRAME_SAMPLES, 1 / SAMPLE_RATE)
+    triangles = (corners[index : index + 3] for index in range(count))
     return np.array(
-        [np.interp(frequencies, one, [0, 2 / (one[2] - one[0]), 0]) for one in triangles], np.float32
+        [np.interp(frequencies, triangle, [0, 2 / (triangle[2] - triangle[0]), 0]) for triangle in triangles],
+        np.float32,
     )
 
 
 def serve(pipes: Pipes, folder: str) -> None:
-    system.restrain(os.getpid(), NICENESS, _MEMORY_BYTES)
+    system.restrain(os.getpid(), NICENESS, _MAX_MEMORY_BYTES)
     try:
-        model = Model(Path(folder))
+        model = WhisperModel(Path(folder))
         # Libraries load some parts at their first use, which confinement would forbid.
-        np.fft.rfft(np.zeros(_FRAME, np.float32))
+        np.fft.rfft(np.zeros(_FRAME_SAMPLES, np.float32))
     # The libraries raise plain exceptions.
     except Exception as error:
         cause = error.strerror if isinstance(error, OSError) else "it is damaged, or no Whisper model"
@@ -154,8 +165,8 @@ def serve(pipes: Pipes, folder: str) -> None:
         pipes.serve(lambda _: b"")
         return
     system.trim_heap()
-    system.confine(_MEMORY_BYTES)
-    pipes.serve(model.answer)
+    system.confine(_MAX_MEMORY_BYTES)
+    pipes.serve(model.handle_request)
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_targe
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind
 from pknd.library.audience_changes.circle_folders import FolderMove
@@ -455,6 +455,6 @@ def _check_file_audience(
     ):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"its file {shown(path)} says that it is for {describe_audience(people, file_audience)}",
+            f"its file {format_path(path)} says that it is for {describe_audience(people, file_audience)}",
             "change that in the file first",
         )

@@ -20,7 +20,7 @@ from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.capture.secrets.files import secret_copy
+from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import FolderMove, plan_folder_move, plan_folder_settings
 from pknd.library.audience_changes.earlier_copies import is_copy_current, is_copy_trashed
@@ -320,7 +320,7 @@ class AudienceChanger:
         if item.payload is None or item.payload.size > _MAX_SCANNED_BYTES:
             return
         data = read_payload(db, self._env.store.files, item.payload)
-        if secret := secret_copy(item.name or "", data):
+        if secret := find_secret_in_data(item.name or "", data):
             raise DomainError(
                 ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {secret}", "share a text without that file"
             )

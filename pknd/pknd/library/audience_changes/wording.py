@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.audience_changes.circle_folders import FolderMove, count_trashed_items
 from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate
@@ -105,7 +105,7 @@ def describe_item_change(
         if tags := require_item_body(item.version).tags:
             yield f"the new readers see its tags: {', '.join(tags)}"
     if (path := find_source_path(db, item.id)) is not None:
-        yield f"its file {shown(path)} goes on updating {'the original' if is_copy else 'it'}"
+        yield f"its file {format_path(path)} goes on updating {'the original' if is_copy else 'it'}"
         if not is_copy and not is_published_from_file(db, item.id, item.version.record.id):
             yield "with that file's next change the readers get all its text, also what edits have taken out"
             if plan.kind is not ItemKind.PAGE or item.fate is not OriginalFate.NOTICE:

@@ -11,9 +11,9 @@ from pkn_protocol.file_formats import STRUCTURED_SUFFIXES
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
-from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
-from pknd.formats.capture.syntax.transcripts import spoken_excerpt
-from pknd.formats.missing_text import Problem
+from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
+from pknd.formats.capture.syntax.transcripts import strip_transcript_markup
+from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -29,6 +29,6 @@ def local_excerpt(db: sqlite3.Connection, version: StoredRecord) -> str:
         return ""
     if (kind := document_of(version.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
         extracted = document_text(db, version.rowid, max_bytes=_READ_BYTES)
-        if extracted is not None and (extracted.text or extracted.problem is Problem.EMPTY):
-            return clipped(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
-    return spoken_excerpt(item.excerpt, item.payload.type) if item.payload else item.excerpt
+        if extracted is not None and (extracted.text or extracted.problem is ExtractionProblem.EMPTY):
+            return truncate_utf8(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
+    return strip_transcript_markup(item.excerpt, item.payload.type) if item.payload else item.excerpt

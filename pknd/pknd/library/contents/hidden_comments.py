@@ -16,18 +16,18 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.matching import LineMatcher, TooDifferent
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.files.media_types import text_type
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.media_types import text_media_type
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.parsed_content import WHOLE_NOTE_BYTES, CaptureError, ParsedContent
+from pknd.formats.capture.parsed_content import MAX_NOTE_BYTES, CaptureError, ParsedContent
 from pknd.formats.capture.syntax.comments import (
+    COMMENT_OPENERS,
     HTML,
     MARKDOWN,
-    MARKS,
     comment_spans,
     comments_in,
-    former_comment_spans,
-    joined_spans,
+    legacy_comment_spans,
+    merge_spans,
     without_comments,
     without_spans,
 )
@@ -50,8 +50,8 @@ def split_hidden_comments(
     """
     text = data.decode("utf-8", "surrogateescape")
     shared, comments, position = bytearray(), [], 0
-    legacy_spans = former_comment_spans(text) if legacy_rules else []
-    for begin, end in joined_spans([*comment_spans(text, media_type), *legacy_spans]):
+    legacy_spans = legacy_comment_spans(text) if legacy_rules else []
+    for begin, end in merge_spans([*comment_spans(text, media_type), *legacy_spans]):
         shared += text[position:begin].encode("utf-8", "surrogateescape")
         comments.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
         position = end
@@ -70,7 +70,7 @@ def strip_hidden_comments(
     """
     path = parsed.path
     # A large text in another encoding is captured as bytes.
-    media_type = text_type(path.name) if path is not None and parsed.text is None else parsed.media_type
+    media_type = text_media_type(path.name) if path is not None and parsed.text is None else parsed.media_type
     if media_type not in (MARKDOWN, HTML):
         return parsed, []
     data, comments = split_hidden_comments(
@@ -117,7 +117,7 @@ def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
 def find_legacy_comments(parsed: ParsedContent) -> set[bytes]:
     """Collect the passages that pkn 0.4.0 hid, and that are no comments today."""
     text = (parsed.text or "") if parsed.media_type == MARKDOWN else ""
-    spans = former_comment_spans(text)
+    spans = legacy_comment_spans(text)
     if not spans:
         return set()
     passages = {text[begin:end].strip() for begin, end in spans} - set(comments_in(text))
@@ -255,18 +255,18 @@ def _read_if_has_comments(path: Path) -> bytes:
     try:
         with open_regular(path) as file:
             window = b""
-            while not any(mark.encode() in window for mark in MARKS):
+            while not any(mark.encode() in window for mark in COMMENT_OPENERS):
                 if not (part := file.read(_READ_BYTES)):
                     return b""
                 window = window[-3:] + part
             file.seek(0)
-            data = file.read(WHOLE_NOTE_BYTES + 1)
+            data = file.read(MAX_NOTE_BYTES + 1)
     except OSError as error:
-        raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
-    if len(data) > WHOLE_NOTE_BYTES:
+        raise CaptureError("unreadable", f"{format_path(path)} cannot be read: {error.strerror}") from error
+    if len(data) > MAX_NOTE_BYTES:
         raise CaptureError(
             "too-large",
-            f"{shown(path)} is too large to take its hidden comments out",
+            f"{format_path(path)} is too large to take its hidden comments out",
             "split it, or give it the suffix .txt to share all of it",
         )
     return data

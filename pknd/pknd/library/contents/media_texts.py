@@ -14,16 +14,16 @@ from pkn_protocol.search.believed import document_of
 from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.capture.traces.changes import Read, reader_of
+from pknd.formats.capture.traces.changes import ReadAt, reader_of
 from pknd.formats.media.facts import Facts
-from pknd.formats.media.reader import MediaReader, is_medium
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.reader import MediaReader, has_media_facts
+from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import DocumentText, put_text, queue_for_reading
 from pknd.storage.store.records.recognised import searchable_words
 
 
 @contextmanager
-def open_content(parsed: ParsedContent) -> Iterator[tuple[Read, int]]:
+def open_content(parsed: ParsedContent) -> Iterator[tuple[ReadAt, int]]:
     """Open a file or text for reading. Yield a `read(offset, count)` function and the size in bytes."""
     if parsed.path is None:
         data = parsed.data or b""
@@ -44,7 +44,9 @@ def add_media_metadata(parsed: ParsedContent, reader: MediaReader) -> ParsedCont
         return parsed
     return replace(
         parsed,
-        title=facts.title_of(parsed.title) if facts.title and parsed.title == parsed.name else parsed.title,
+        title=facts.choose_title(parsed.title)
+        if facts.title and parsed.title == parsed.name
+        else parsed.title,
         dated=facts.dated if parsed.dated is None else parsed.dated,
         duration_ms=facts.duration_ms,
         text=facts.text or None,
@@ -73,12 +75,16 @@ def _read_metadata(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
     media_type = parsed.media_type
     kind = document_format(media_type, parsed.name)
     if kind is None and suffix_of(parsed.name or "") in UNREAD_SUFFIXES:
-        return Facts(problem=Problem.FORMAT)
-    if kind is None and (not is_medium(media_type) or media_type.startswith("image/")):
+        return Facts(problem=ExtractionProblem.FORMAT)
+    if kind is None and (not has_media_facts(media_type) or media_type.startswith("image/")):
         return None
     try:
         with open_content(parsed) as (read, size):
-            return reader.facts(media_type, read, size) if kind is None else reader.document(kind, read, size)
+            return (
+                reader.read_facts(media_type, read, size)
+                if kind is None
+                else reader.read_document(kind, read, size)
+            )
     except OSError:
         # Signing reads the file next, and reports the error.
         return None

@@ -20,10 +20,10 @@ from pkn_protocol.records.payload import (
 )
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
-from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
+from pknd.formats.capture.traces.removal import may_reveal_location, plan_cleaning, strip_camera_metadata
 from pknd.library.contents.hidden_comments import strip_hidden_comments
 from pknd.library.contents.media_texts import open_content
 from pknd.storage.store.contents.own_pieces import Piece, content_length, read_content
@@ -78,7 +78,7 @@ def plan_payload(
         return replace(planned, needs_copy=parsed.is_copied)
     if parsed.data is None:
         return None
-    data = parsed.data if keep_metadata else without_traces(parsed.data)
+    data = parsed.data if keep_metadata else strip_camera_metadata(parsed.data)
     leaves = cut(data, key=key)
     entries = [ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in leaves]
     root, manifests = build_tree(entries)
@@ -112,7 +112,7 @@ def possible_sizes(parsed: ParsedContent) -> set[int]:
             # Whole, without camera metadata, and without hidden comments.
             return {
                 size,
-                content_length(cleaned(read, size).pieces, size),
+                content_length(plan_cleaning(read, size).pieces, size),
                 strip_hidden_comments(parsed)[0].size,
             }
     except (OSError, CaptureError):
@@ -125,7 +125,7 @@ def retains_location(parsed: ParsedContent) -> bool:
         return False
     try:
         with open_content(parsed) as (read, size):
-            return tells_place(read, size)
+            return may_reveal_location(read, size)
     except OSError:
         return False
 
@@ -139,14 +139,16 @@ def _plan_file(path: Path, media_type: str, key: bytes | None, *, keep_metadata:
             pieces = (
                 ()
                 if keep_metadata
-                else cleaned(lambda offset, count: system.read_at(descriptor, count, offset), size).pieces
+                else plan_cleaning(
+                    lambda offset, count: system.read_at(descriptor, count, offset), size
+                ).pieces
             )
             entries = [
                 ManifestEntry(raw_cid(leaf), len(leaf)) for leaf in _read_leaves(descriptor, pieces, key)
             ]
             stat_after = os.fstat(descriptor)
     except OSError as error:
-        raise CaptureError("unreadable", f"{shown(path)} cannot be read: {error.strerror}") from error
+        raise CaptureError("unreadable", f"{format_path(path)} cannot be read: {error.strerror}") from error
     length = content_length(pieces, size)
     is_complete = sum(entry.length for entry in entries) == stored_size(length, sealed=key is not None)
     if (stat_before.st_size, stat_before.st_mtime_ns) != (
@@ -155,7 +157,7 @@ def _plan_file(path: Path, media_type: str, key: bytes | None, *, keep_metadata:
     ) or not is_complete:
         raise CaptureError(
             "changed",
-            f"{shown(path)} changed while it was read",
+            f"{format_path(path)} changed while it was read",
             "publish it again when it no longer changes",
         )
     root, manifests = build_tree(entries)

@@ -21,8 +21,8 @@ from pkn_protocol.search.believed import document_of
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
-from pknd.formats.media.reader import MediaReader, Read, is_medium
-from pknd.formats.missing_text import GAPS, SCANS, Problem, missing_text
+from pknd.formats.media.reader import MediaReader, RangeReader, has_media_facts
+from pknd.formats.missing_text import ILLEGIBLE_PART, SCAN_PROBLEMS, ExtractionProblem, describe_missing_text
 from pknd.library.contents.parts import make_range_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -63,11 +63,11 @@ class Media:
         if kind is None or kind.suffixes[0] not in STRUCTURED_SUFFIXES:
             return None
         slot: Slot[Facts] = self._layout_cache.slot(key)
-        if (layout := slot.value) is None or (retry_if_busy and layout.problem is Problem.BUSY):
+        if (layout := slot.value) is None or (retry_if_busy and layout.problem is ExtractionProblem.BUSY):
             layout = await self._read_in_thread(
-                version, lambda payload, read_range: self.reader.layout(kind, read_range, payload.size)
+                version, lambda payload, read_range: self.reader.read_layout(kind, read_range, payload.size)
             )
-            if layout is not None and layout.problem is not Problem.READER:
+            if layout is not None and layout.problem is not ExtractionProblem.READER:
                 slot.keep(layout)
         return layout
 
@@ -80,15 +80,15 @@ class Media:
         if (kind := PICTURE_TYPES.get(suffix_of(name))) is None:
             return None
         data = await self._read_in_thread(
-            version, lambda payload, read_range: self.reader.picture(name, read_range, payload.size)
+            version, lambda payload, read_range: self.reader.extract_picture(name, read_range, payload.size)
         )
         return None if data is None else (kind, data)
 
     async def metadata(self, version: StoredRecord) -> Facts:
         """Return an item's media metadata, such as width. It is empty if the content is unreadable."""
 
-        def read(payload: Payload, read_range: Read) -> Facts | None:
-            return self.reader.facts(payload.type, read_range, payload.size, text=False)
+        def read(payload: Payload, read_range: RangeReader) -> Facts | None:
+            return self.reader.read_facts(payload.type, read_range, payload.size, text=False)
 
         return await self._read_cached(version, self._metadata_cache, read) or Facts()
 
@@ -105,8 +105,8 @@ class Media:
             return cached
 
         # It is an earlier version, or the background reader has not reached it.
-        def read(payload: Payload, read_range: Read) -> DocumentText:
-            facts = self.reader.document(kind, read_range, payload.size)
+        def read(payload: Payload, read_range: RangeReader) -> DocumentText:
+            facts = self.reader.read_document(kind, read_range, payload.size)
             return DocumentText(facts.text, facts.problem)
 
         # None if the document is not downloaded.
@@ -132,9 +132,11 @@ class Media:
         def read_alerts(db: sqlite3.Connection) -> list[Alert]:
             rows_by_reason: dict[str | None, list[int]] = {}
             for row, problem, has_text in extraction_problems(db, me):
-                version = get_by_rowid(db, row) if problem in SCANS else None
+                version = get_by_rowid(db, row) if problem in SCAN_PROBLEMS else None
                 if version is None or not stored_words(db, version.record).is_complete:
-                    rows_by_reason.setdefault(missing_text(problem, in_part=has_text), []).append(row)
+                    rows_by_reason.setdefault(describe_missing_text(problem, in_part=has_text), []).append(
+                        row
+                    )
             return [
                 Alert("missing-text", f"{_describe_documents(db, rows)}: {reason}")
                 for reason, rows in rows_by_reason.items()
@@ -145,8 +147,10 @@ class Media:
     async def thumbnail(self, version: StoredRecord) -> bytes | None:
         """Return a JPEG thumbnail of a picture, or of an audio file's cover."""
 
-        def read(payload: Payload, read_range: Read) -> bytes | None:
-            return self.reader.small_picture(payload.type, read_range, payload.size, most=THUMBNAIL_PIXELS)
+        def read(payload: Payload, read_range: RangeReader) -> bytes | None:
+            return self.reader.make_thumbnail(
+                payload.type, read_range, payload.size, max_side=THUMBNAIL_PIXELS
+            )
 
         return await self._read_cached(version, self._thumbnail_cache, read)
 
@@ -154,11 +158,11 @@ class Media:
         self,
         version: StoredRecord,
         cache: Memo,
-        read: Callable[[Payload, Read], _Result | None],
+        read: Callable[[Payload, RangeReader], _Result | None],
     ) -> _Result | None:
         item = version.record.body
         payload = item.payload if isinstance(item, Item) else None
-        if payload is None or not is_medium(payload.type):
+        if payload is None or not has_media_facts(payload.type):
             return None
         # The id of a record, not of its content: that of a sealed one is another each time anyway.
         slot: Slot[tuple[_Result | None]] = cache.slot(version.record.id)
@@ -169,7 +173,7 @@ class Media:
         return cached[0]
 
     async def _read_in_thread(
-        self, version: StoredRecord, read: Callable[[Payload, Read], _Result | None]
+        self, version: StoredRecord, read: Callable[[Payload, RangeReader], _Result | None]
     ) -> _Result | None:
         item = version.record.body
         payload = item.payload if isinstance(item, Item) else None
@@ -218,7 +222,7 @@ def _with_recognised_words(
     if detail.spoken:
         # The transcript came later, and is better. Search still finds the recording by these words.
         return replace(detail, recognised=bool(spoken), heard=spoken)
-    if document.problem is None or document.problem in SCANS:
+    if document.problem is None or document.problem in SCAN_PROBLEMS:
         missing = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED
     if detail.kind == "file":
         detail = _with_text(detail, words.to_text(kind, document.text), missing)
@@ -228,7 +232,7 @@ def _with_recognised_words(
 def _recognition_outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
     """Tell what came of a file. Another computer may have read what this one could not."""
     if words.has_gaps or (job.problem and not words.is_complete):
-        return RecognitionOutcome(UNREADABLE, job.problem or GAPS)
+        return RecognitionOutcome(UNREADABLE, job.problem or ILLEGIBLE_PART)
     if job.no_words and not words.paragraphs:
         return RecognitionOutcome(NO_WORDS, job.no_words)
     return RecognitionOutcome(READ) if words.paragraphs else None

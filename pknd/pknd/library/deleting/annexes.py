@@ -24,8 +24,8 @@ from pkn_protocol.text.passages import remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.deleting.kept_history import comment_section
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.remarks.signature_files import build_signature_file, export_file_name, public_name
@@ -163,7 +163,12 @@ def _draft_proof_file(
         return []
     name = export_file_name(body_of(versions[0]).title, f"signatures{PROOF_SUFFIX}")
     parsed = ParsedContent(
-        ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
+        ItemKind.FILE,
+        truncate_utf8(title, TITLE_BYTES),
+        SIGNATURES_TYPE,
+        data=data,
+        size=len(data),
+        name=name,
     )
     return [
         UnsignedVersion(parsed, PRIVATE).with_fields(
@@ -203,7 +208,7 @@ def _draft_listing(
         if isinstance(remark.body, Comment) and not parse_sign_off(remark)
     ]
     heading = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
-    title = clipped(f"{heading} of {title}", TITLE_BYTES)
+    title = truncate_utf8(f"{heading} of {title}", TITLE_BYTES)
     text = "".join(
         (f"{_UNSIGNED_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)
     )

@@ -8,7 +8,7 @@ from unicodedata import normalize
 
 from pkn_protocol.records.model import Comment, Quote, Record
 from pkn_protocol.text.passages import remove_whitespace
-from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.deleting.words import WordMatcher
 
 _MIN_FRAGMENT_CHARS = 3

@@ -7,10 +7,10 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
 from pkn_protocol.text.gaps import ESCAPED_GAP, FRONT_MATTER, GAP, PARENTHESISED_GAP, URL_ENCODED_GAP
-from pknd.formats.capture.syntax.blocks import Kind
-from pknd.formats.capture.syntax.code import CODE, stretches_of
-from pknd.formats.capture.syntax.extensions import is_in_address
-from pknd.formats.capture.syntax.links import LinkForm, found_links
+from pknd.formats.capture.syntax.blocks import StretchKind
+from pknd.formats.capture.syntax.code import CODE_KINDS, find_non_prose
+from pknd.formats.capture.syntax.extensions import is_in_url
+from pknd.formats.capture.syntax.links import LinkForm, find_links
 
 _CONTEXT_CHARS = 1000
 _BEFORE_EMPHASIS, _AFTER_EMPHASIS = (
@@ -21,16 +21,20 @@ _BEFORE_EMPHASIS, _AFTER_EMPHASIS = (
 
 def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
     """Yield the replacements for the sorted `spans` of a text."""
-    verbatim = [(begin, end, GAP) for begin, end, kind in stretches_of(text) if kind in (*CODE, Kind.HTML)]
+    verbatim = [
+        (begin, end, GAP)
+        for begin, end, kind in find_non_prose(text)
+        if kind in (*CODE_KINDS, StretchKind.HTML)
+    ]
     links = [
         (link.begin, link.end, PARENTHESISED_GAP if link.form is LinkForm.WIKI else URL_ENCODED_GAP)
-        for link in found_links(text)
+        for link in find_links(text)
     ]
     front_matter = [(*found.span(), PARENTHESISED_GAP)] if (found := FRONT_MATTER.match(text)) else []
     starts, position = {begin for begin, _ in spans}, 0
     for begin, end in spans:
         gap = _gap_at(front_matter, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
-        if gap or is_in_address(text, begin):
+        if gap or is_in_url(text, begin):
             yield begin, (position := end), gap or URL_ENCODED_GAP
             continue
         # Between a letter and a bracket, a star is no emphasis. Beside an entity it is.

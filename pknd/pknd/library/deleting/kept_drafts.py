@@ -15,7 +15,7 @@ from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.deleting.erased_words import ErasedWorkFinder
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.social.trust.audiences import audience_label
@@ -95,7 +95,7 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
 
 def private_copy_title(title: str | None, item: Cid) -> str:
     return (
-        clipped(
+        truncate_utf8(
             title or f"Your words from erased item {cid_text(item)[-6:]}", TITLE_BYTES - len(_TITLE_SUFFIX)
         )
         + _TITLE_SUFFIX

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
@@ -68,7 +68,7 @@ def history_drafts(
     intro = f"From the time before [it](pkn:{cid_text(new_record.item_id)}) got other readers.\n"
     texts = [intro]
     for section in sections:
-        if texts[-1] != intro and len(texts[-1]) + len(section) > ANALYSED_TEXT_BYTES:
+        if texts[-1] != intro and len(texts[-1]) + len(section) > MAX_ANALYSED_BYTES:
             texts.append(intro)
         texts[-1] += section
     title = f"History of {body_of(new_record).title}"

@@ -22,7 +22,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
-from pknd.formats.capture.syntax.links import found_links, links_of
+from pknd.formats.capture.syntax.links import find_links, links_of
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.plans import has_other_authors
 from pknd.library.links.tables import targets_in
@@ -122,7 +122,7 @@ class MissedEdits:
         # The version's table of links goes with it, so the text must name its new attachments by id.
         known = set(links_of(base_content.text if base_content else ""))
         targets, files = targets_in(db, self._history.versions[edit.head], edited_content.text), {}
-        for link in found_links(edited_content.text):
+        for link in find_links(edited_content.text):
             file = None if link.target in known or item_id_in_link(link.target) else targets.get(link.target)
             if file and state_of(db, file).is_attached:
                 _, mark, fragment = file_name(link).partition("#")

@@ -19,7 +19,7 @@ from pkn_protocol.records.limits import MAX_FORMER_NAMES
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.targets import split_former_names
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
 from pknd.library.deleting.losses import deletable_versions
 from pknd.library.deleting.plans import DeletionOutcome, Erasure, prepare_rewrite
@@ -241,5 +241,5 @@ class OldVersions:
         payload = version.record.body.payload if isinstance(version.record.body, Item) else None
         if payload is None or payload.type not in (MARKDOWN, HTML) or version.record.audience == PRIVATE:
             return False
-        text = read_text(db, self._env.store.files, version, max_bytes=ANALYSED_TEXT_BYTES)
+        text = read_text(db, self._env.store.files, version, max_bytes=MAX_ANALYSED_BYTES)
         return bool(comment_spans(text or "", payload.type))

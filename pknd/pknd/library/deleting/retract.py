@@ -30,7 +30,7 @@ from pkn_protocol.records.referrals import forbidding_fields, original_of
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.contents.fingerprints import fingerprint
 from pknd.library.deleting.annexes import annex_drafts
 from pknd.library.deleting.kept_history import history_drafts
@@ -405,7 +405,7 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last
         if not found:
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM,
-                f"nothing was published from {shown(path)}",
+                f"nothing was published from {format_path(path)}",
                 NextStep(Step.LIST_OWN_ITEMS),
             )
         items += found

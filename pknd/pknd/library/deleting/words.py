@@ -15,8 +15,8 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.elements import TAG, closed_elements, is_markup
-from pknd.formats.capture.syntax.marks import traced_markdown
-from pknd.formats.capture.syntax.traced import Traced
+from pknd.formats.capture.syntax.markdown_stripping import traced_markdown
+from pknd.formats.capture.syntax.traced_text import TracedText
 from pknd.library.deleting.gaps import markdown_gaps
 
 _MIN_CHARS = 4
@@ -79,16 +79,16 @@ class WordMatcher:
         spans = sorted(span for hit in self.find_hits(text) if not hit.is_spared for span in hit.source_spans)
         is_markdown = spans and media_type == MARKDOWN
         gaps = markdown_gaps(text, spans) if is_markdown else ((*span, GAP) for span in spans)
-        return Traced(text).edited(gaps).text
+        return TracedText(text).with_edits(gaps).text
 
     def mask_in(self, line: str) -> str:
         """Hide the words in any spelling, also inside longer words."""
         spans = sorted(span for hit in self.find_hits(line) if not hit.is_spared for span in hit.source_spans)
-        return self._pattern.sub("…", Traced(line).edited((*span, "…") for span in spans).text)
+        return self._pattern.sub("…", TracedText(line).with_edits((*span, "…") for span in spans).text)
 
     def find_hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""
-        decoded = (source := Traced(text)).decoded()
+        decoded = (source := TracedText(text)).decoded()
         if not any(self._prefilter.search(reading.text) for reading in {source, decoded}):
             return
         displayed = traced_markdown(text)
@@ -111,11 +111,11 @@ class WordMatcher:
                 ignored_offsets.update(*(range(*span) for span in matched_spans))
 
     def _build_hit(
-        self, source: str, reading: Traced, begin: int, end: int, ignored_offsets: set[int]
+        self, source: str, reading: TracedText, begin: int, end: int, ignored_offsets: set[int]
     ) -> Hit:
         text, spans = reading.text, list[tuple[int, int]]()
         for first, last in (
-            reading.source_of(offset) for offset in range(begin, end) if not text[offset].isspace()
+            reading.source_span(offset) for offset in range(begin, end) if not text[offset].isspace()
         ):
             if first in ignored_offsets:
                 continue
@@ -150,7 +150,7 @@ class WordMatcher:
 
 def _is_erasable_space(source: str, begin: int, end: int) -> bool:
     """Tell whether a part of the source can go with the words around it. The end of a block cannot."""
-    match = _SPACE.fullmatch(Traced(source[begin:end]).decoded().text)
+    match = _SPACE.fullmatch(TracedText(source[begin:end]).decoded().text)
     if match is None or not match[1]:
         return match is not None
     line = source[source.rfind("\n", 0, begin) + 1 : begin]

@@ -23,7 +23,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.editing.edit import apply_edit
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
@@ -128,7 +128,7 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
     """Draft the "This has moved" notice that points from an old item to its new copy."""
     # The notice must name neither the copy's readers nor its folder.
     record = heads[0].record
-    title = clipped(require_item_body(heads[0]).title, TITLE_BYTES - len(_MOVED_SUFFIX)) + _MOVED_SUFFIX
+    title = truncate_utf8(require_item_body(heads[0]).title, TITLE_BYTES - len(_MOVED_SUFFIX)) + _MOVED_SUFFIX
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new_item)}).\n"
     kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
     parsed = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)

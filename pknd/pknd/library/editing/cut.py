@@ -13,7 +13,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.notes.titles import title_from
+from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
@@ -83,7 +83,7 @@ def draft_cutting(
         parsed = replace(parsed, title=parsed.title or item.title, tags=parsed.tags or item.tags)
     else:
         # The user confirmed the wider audience for the excerpt only, not for the item's title and tags.
-        parsed = replace(parsed, title=parsed.title or title_from(parsed.text or ""))
+        parsed = replace(parsed, title=parsed.title or derive_title(parsed.text or ""))
     origin = original.record.item_id
     path = None if request.path is None else Path(request.path)
     draft = UnsignedVersion(parsed, audience, link_base_path=path)

@@ -23,15 +23,15 @@ from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
-from pknd.formats.capture.files.reading import capture_file, file_name
+from pknd.formats.capture.files.reading import capture_file, utf8_file_name
 from pknd.formats.capture.parsed_content import ItemKind
-from pknd.formats.media.facts import Facts, cover_warnings
+from pknd.formats.media.facts import Facts, covered_picture_warnings
 from pknd.formats.media.pages.converter import (
     MAX_FILE_BYTES,
     ConvertedPage,
     PageConverter,
+    detect_syntax,
     page_name,
-    syntax_of,
 )
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
@@ -120,7 +120,9 @@ class DocumentConverter:
         except NoPandoc as error:
             if was_page:
                 raise
-            return ConversionResult(notes=(f"it stays source text, because {error.needed} is not installed",))
+            return ConversionResult(
+                notes=(f"it stays source text, because {error.required_version} is not installed",)
+            )
         if page is None:
             return ConversionResult()
         file_content = with_stated_audience(page.parsed, people, request.audience)
@@ -152,9 +154,9 @@ class DocumentConverter:
             if (
                 request.can_ask
                 and draft.audience != PRIVATE
-                and (warnings := cover_warnings(page.losses.covered))
+                and (warnings := covered_picture_warnings(page.losses.covered_pictures))
             ):
-                problem = f"{file_name(path)}: {warnings[0]}"
+                problem = f"{utf8_file_name(path)}: {warnings[0]}"
                 raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
         known_items = await store.read(partial(_find_uploaded_pictures, draft=draft, page=page))
         record, notes = await self._publish(draft, page, path, known_items)
@@ -214,11 +216,11 @@ class DocumentConverter:
         return ConversionResult(*await self._publish(draft, page, path, known_items))
 
     def _convert_file(self, path: Path) -> ConvertedPage | None:
-        syntax = syntax_of(path)
+        syntax = detect_syntax(path)
         return (
             None
             if syntax is None
-            else PageConverter(self._publisher.media).page(path, syntax, capture_file(path))
+            else PageConverter(self._publisher.media).convert(path, syntax, capture_file(path))
         )
 
     async def _publish(

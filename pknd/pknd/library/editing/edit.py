@@ -16,14 +16,14 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import capture_file, title_of
+from pknd.formats.capture.files.reading import capture_file, title_from_file_name
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.texts import capture_html
-from pknd.formats.capture.notes.titles import as_stored, is_made_of, title_after
-from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.notes.titles import is_derived_title, normalise_title, update_derived_title
+from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.headings import retitled
+from pknd.formats.capture.syntax.headings import replace_title_heading
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import restore_own_comments
@@ -92,7 +92,7 @@ def apply_edit(
     is_teams_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
     if request.title and is_teams_page and parsed.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
-        text = retitled(parsed.text or "", item.title, request.title)
+        text = replace_title_heading(parsed.text or "", item.title, request.title)
         if parsed.data is not None and text != parsed.text:
             parsed = replace(parsed, text=text, data=text.encode(), size=len(text.encode()))
     if parsed.audience not in (None, audience):
@@ -142,8 +142,8 @@ def _warn_of_ignored_fields(
         "lang": request.lang not in (None, parsed.lang),
         "kind": parsed.kind != (request.kind or version.record.kind) and not parsed.url,
     }
-    return unsaved_fields(
-        request.text, overruled=[name for name, is_different in differs.items() if is_different]
+    return unsaved_field_warnings(
+        request.text, overridden=[name for name, is_different in differs.items() if is_different]
     )
 
 
@@ -193,19 +193,19 @@ def _choose_title(
     if text is None or not item.title:
         return item.title, None
     if item.payload is not None and item.payload.type == "text/html":
-        is_generated = as_stored(title_and_text(text)[0] or "") == item.title
+        is_generated = normalise_title(title_and_text(text)[0] or "") == item.title
     else:
-        is_generated = is_made_of(item.title, text)
+        is_generated = is_derived_title(item.title, text)
     return _generated_title(item, parsed) if is_generated else item.title, None
 
 
 def _generated_title(item: Item, parsed: ParsedContent) -> str:
     if parsed.heading:
         return parsed.heading
-    if item.name and title_of(Path(item.name)) == item.title:
+    if item.name and title_from_file_name(Path(item.name)) == item.title:
         # Readers see the file's name anyway, and an import would take it too.
         return item.title
-    return title_after(item.title, parsed.excerpt or parsed.text or "")
+    return update_derived_title(item.title, parsed.excerpt or parsed.text or "")
 
 
 def _stored_text(store: Store, item: Item) -> str | None:

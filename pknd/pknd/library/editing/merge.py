@@ -19,7 +19,7 @@ from pkn_protocol.text.ancestry import plan_merge as plan_in
 from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.notes.titles import is_made_of, title_after
+from pknd.formats.capture.notes.titles import is_derived_title, update_derived_title
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
@@ -173,10 +173,10 @@ def draft_merge(
     )
     notes: tuple[str, ...] = ()
     if all(
-        not (body.own_title or body.url) and is_made_of(body.title, get_text(version.record.id) or "")
+        not (body.own_title or body.url) and is_derived_title(body.title, get_text(version.record.id) or "")
         for version, body in zip(own, bodies, strict=True)
     ):
-        merged_title, has_title_conflict = title_after(merged_title, text), False
+        merged_title, has_title_conflict = update_derived_title(merged_title, text), False
     if has_title_conflict and title is None:
         titles = ", ".join(repr(old_title) for old_title in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)

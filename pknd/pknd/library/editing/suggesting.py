@@ -19,7 +19,7 @@ from pkn_protocol.text.patches import diff_of, hunks_of
 from pknd.base.errors import DomainError
 from pknd.base.prefixes import common_prefix
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.edit import apply_edit
@@ -187,7 +187,7 @@ def _build_comment(
             diff_of(base.text, text),
             None
             if parsed.title == base.title or (parsed.title == item.title and not request.title)
-            else clipped(parsed.title, TITLE_BYTES),
+            else truncate_utf8(parsed.title, TITLE_BYTES),
             tuple(tag for tag in tags if tag not in base.tags),
             tuple(tag for tag in base.tags if tag not in tags),
         )
@@ -240,4 +240,4 @@ def _describe_patch(patch: Patch) -> str:
                 f"{label}: "
                 f"{'…' if begin else ''}{side[begin : len(side) - trimmed_end]}{'…' if trimmed_end else ''}"
             )
-    return clipped("\n\n".join(parts), _MAX_DESCRIPTION_BYTES)
+    return truncate_utf8("\n\n".join(parts), _MAX_DESCRIPTION_BYTES)

@@ -20,13 +20,13 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.fields.audience import determine_audience
 from pknd.formats.capture.notes.texts import capture_plain
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.comments import (
     MARKDOWN,
     comment_spans,
-    former_comment_spans,
+    legacy_comment_spans,
     without_comments,
 )
 from pknd.formats.capture.syntax.hashtags import possible_hashtags
@@ -160,7 +160,7 @@ class MisreadItemAlerts:
         latest = next(iter(latest_versions_by(db, item, tagged.record.author, state.heads)), tagged)
         if not state.heads or latest.record.id == tagged.record.id:
             return False
-        text = read_text(db, self._env.store.files, latest, max_bytes=ANALYSED_TEXT_BYTES) or ""
+        text = read_text(db, self._env.store.files, latest, max_bytes=MAX_ANALYSED_BYTES) or ""
         if is_published_from_file(db, item, latest.record.id) or not _has_private_tag(
             restore_hidden_comments(db, latest.record, text)
         ):
@@ -190,8 +190,8 @@ class _LeakScan:
             if (media_type := body.payload.type) not in (MARKDOWN, "text/plain"):
                 continue
             item, audience = version.record.item_id, version.record.audience or PUBLIC
-            text = read_text(db, self._files, version, max_bytes=ANALYSED_TEXT_BYTES) or ""
-            if audience != PRIVATE and comment_spans(text, media_type) and not former_comment_spans(text):
+            text = read_text(db, self._files, version, max_bytes=MAX_ANALYSED_BYTES) or ""
+            if audience != PRIVATE and comment_spans(text, media_type) and not legacy_comment_spans(text):
                 self.leaks[item, _LeakKind.COMMENT] = version.record.id
             if not is_head:
                 continue
@@ -242,11 +242,11 @@ class _LeakScan:
 
 
 def _has_private_tag(text: str) -> bool:
-    return readers_of((), possible_hashtags(text)).audience is not None
+    return determine_audience((), possible_hashtags(text)).audience is not None
 
 
 def _has_missed_tag(body: Item, text: str, media_type: str) -> bool:
     # A release that saw the tag has shared the text because the user said so.
-    if readers_of((), body.tags).audience or not _has_private_tag(text):
+    if determine_audience((), body.tags).audience or not _has_private_tag(text):
         return False
     return media_type == MARKDOWN or capture_plain(text, name=body.name or "", stem="").audience == PRIVATE

@@ -12,7 +12,7 @@ from markupsafe import Markup
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.html.anchors import anchor, anchor_in, section
+from pknd.formats.html.anchors import anchor_of_link, extract_section, normalise_anchor
 from pknd.library.links.resolved import IMG_TAG, Links
 
 MAX_EMBEDS = 40
@@ -76,14 +76,16 @@ class EmbedLoader:
     async def _embed_section(
         self, note: RenderedText, href: str, enclosing: tuple[tuple[str, str], ...]
     ) -> RenderedText:
-        is_title = anchor(href[2:-2].partition("|")[0]) == anchor(note.title)
-        part = "" if is_title else anchor_in(href)
+        is_title = normalise_anchor(href[2:-2].partition("|")[0]) == normalise_anchor(note.title)
+        part = "" if is_title else anchor_of_link(href)
         if (note.item, part) in enclosing:
             return replace(note, html="", notice="Not shown again: these pages embed each other.")
         if len(enclosing) > MAX_EMBED_DEPTH:
             return replace(note, html="", notice="Not shown: too many pages lie within each other.")
         self._chars += len(note.html)
-        section_html = await asyncio.to_thread(section, note.html, part) if part and note.html else note.html
+        section_html = (
+            await asyncio.to_thread(extract_section, note.html, part) if part and note.html else note.html
+        )
         if section_html is None:
             return replace(note, html="", notice=f"It has no heading or block “{part}”.")
         section_html = await asyncio.to_thread(_without_anchors, section_html, note.item)
@@ -109,7 +111,7 @@ def assemble_html(text: RenderedText, sanitize: Callable[[str, Links], str]) -> 
 
 def _without_anchors(markup: str, item: str) -> str:
     """Remove an embedded note's HTML ids, and point its `#` links at the note itself."""
-    markup = _ANCHOR_LINK.sub(lambda link: f'href="pkn:{item}#{anchor_in(unescape(link[1]))}"', markup)
+    markup = _ANCHOR_LINK.sub(lambda link: f'href="pkn:{item}#{anchor_of_link(unescape(link[1]))}"', markup)
     return _ID_ATTRIBUTE.sub(r"\1", markup)
 
 

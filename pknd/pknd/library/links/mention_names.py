@@ -12,7 +12,7 @@ from pkn_protocol.control.comments import Mention
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
-from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
+from pknd.formats.capture.syntax.at_signs import NAME_END, find_at_signs
 from pknd.social.trust.member_names import normalise_name
 from pknd.social.trust.view import PeopleView
 
@@ -79,7 +79,7 @@ class MentionIndex:
 
     def find_mentions(self, text: str) -> Iterator[MentionMatch]:
         """Yield each `@Name` in a text: the longest known name after the `@`, or else one word."""
-        for start, next_start in pairwise([*at_signs(text), len(text)]):
+        for start, next_start in pairwise([*find_at_signs(text), len(text)]):
             # Ending near the next sign keeps the work linear.
             rest = text[start + 1 : min(start + _MAX_NAME_CHARS, next_start + 2)].partition("\n\n")[0]
             if mention := self._match_longest_name(start, rest):

@@ -8,7 +8,7 @@ from urllib.parse import quote
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.referrals import MAX_ANSWER_BYTES
-from pknd.formats.capture.syntax.links import LinkForm, found_links
+from pknd.formats.capture.syntax.links import LinkForm, find_links
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import name_in_link
 from pknd.storage.store.records.states import state_of
@@ -19,7 +19,7 @@ def with_public_ids(
 ) -> str:
     """Turn `[[Title]]` into `[Title](pkn:ID)` while the text fits. Readers have the signer's own items."""
     targets, _ = comment_targets(db, commented, writer, text)
-    for link in reversed(found_links(text)):
+    for link in reversed(find_links(text)):
         if (
             link.form is not LinkForm.WIKI
             or link.target not in targets
@@ -29,7 +29,7 @@ def with_public_ids(
         state, (name, _, label) = state_of(db, targets[link.target]), link.target[2:-2].partition("|")
         heading = name.removeprefix(name_in_link(link.target)).partition("#")[2]
         address = f"pkn:{cid_text(state.item)}" + (f"#{quote(heading)}" if heading else "")
-        rewritten = f"{text[: link.at]}[{label or name}]({address}){text[link.end + 2 :]}"
+        rewritten = f"{text[: link.link_start]}[{label or name}]({address}){text[link.end + 2 :]}"
         is_foreign = state.heads and state.audience is None and state.owner != signer
         if is_foreign and len(rewritten.encode()) <= MAX_ANSWER_BYTES:
             text = rewritten

@@ -14,9 +14,9 @@ from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.whole import read_stems
-from pknd.formats.capture.syntax.excerpts import MARKDOWN, clipped, excerpt_of, markdown_excerpt
-from pknd.formats.capture.syntax.html import seen_text
-from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.formats.capture.syntax.excerpts import MARKDOWN, excerpt_of, markdown_excerpt, truncate_utf8
+from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.formats.capture.syntax.transcripts import read_transcript
 
 
@@ -55,7 +55,7 @@ def analyse_items(items: Sequence[AnalysisInput]) -> list[TextAnalysis]:
 def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
     """Analyse one item's text. Return the result and the text's word stems."""
     # The title as it will be signed: others make the sketch again from the record and the text.
-    title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
+    title = truncate_utf8(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:
         return TextAnalysis(title, item.lang), None
     full_text = item_text(title, text, item.url)
@@ -64,9 +64,9 @@ def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
         text if item.excerpt is None else item.excerpt
     )
     make_excerpt = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
-    excerpt = clipped(make_excerpt(excerpt_source, item.title), limits.EXCERPT_BYTES)
+    excerpt = truncate_utf8(make_excerpt(excerpt_source, item.title), limits.EXCERPT_BYTES)
     text_stems = read_stems(full_text, lang)
-    stems, visible_text = text_stems.analysed, seen_text(text, item.media_type)
+    stems, visible_text = text_stems.analysed, searchable_text(text, item.media_type)
     if visible_text is not text:
         text_stems = read_stems(item_text(title, visible_text, item.url), lang)
     indexed = index_text(
@@ -75,6 +75,6 @@ def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
         lang,
         title=title,
         excerpt=excerpt,
-        strip_markup=markup_reader(item.media_type),
+        strip_markup=markup_stripper(item.media_type),
     )
     return TextAnalysis(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item, Payload
-from pknd.formats.capture.fields.language import language_note
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES, ParsedContent
+from pknd.formats.capture.fields.language import stemming_warning
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ParsedContent
 from pknd.formats.capture.syntax.comments import comment_spans
-from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.formats.missing_text import SCANS
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis
 
 _MAX_BYTES_PER_CHAR = 4
@@ -28,9 +28,9 @@ def content_warnings(parsed: ParsedContent) -> tuple[str, ...]:
     """List the warnings to show the user about parsed content, such as too many tags. Blocking."""
     warnings = list(parsed.warnings)
     if parsed.missing_text is not None:
-        hint = "; the setting recognise can make them findable" if parsed.problem in SCANS else ""
+        hint = "; the setting recognise can make them findable" if parsed.problem in SCAN_PROBLEMS else ""
         warnings.append(parsed.missing_text + hint)
-    if (warning := language_note(parsed.lang)) is not None:
+    if (warning := stemming_warning(parsed.lang)) is not None:
         warnings.append(warning)
     if len(parsed.tags) > limits.TAGS:
         warnings.append(f"it has {len(parsed.tags)} tags; only the first {limits.TAGS} are kept")
@@ -46,9 +46,9 @@ def hidden_comments_notice(count: int) -> tuple[str, ...]:
 
 def analysed_part(text: str) -> str:
     """Cut a text to the part that analysis reads: its first 4 MiB of UTF-8 (SPEC, Text)."""
-    if len(text) <= ANALYSED_TEXT_BYTES // _MAX_BYTES_PER_CHAR:
+    if len(text) <= MAX_ANALYSED_BYTES // _MAX_BYTES_PER_CHAR:
         return text
-    return text.encode("utf-8", errors="replace")[:ANALYSED_TEXT_BYTES].decode("utf-8", errors="ignore")
+    return text.encode("utf-8", errors="replace")[:MAX_ANALYSED_BYTES].decode("utf-8", errors="ignore")
 
 
 def item_body(
@@ -59,7 +59,7 @@ def item_body(
         fields,
         title=analysis.title,
         own_title=fields.own_title if parsed.is_title_given is None else parsed.is_title_given,
-        tags=tuple(clipped(tag, limits.TAG_BYTES) for tag in parsed.tags)[: limits.TAGS],
+        tags=tuple(truncate_utf8(tag, limits.TAG_BYTES) for tag in parsed.tags)[: limits.TAGS],
         lang=analysis.lang,
         excerpt=analysis.excerpt,
         sketch=analysis.packed_sketch,
@@ -67,5 +67,5 @@ def item_body(
         links=fields.links[: limits.LINKS],
         duration=min(parsed.duration_ms or fields.duration or 0, limits.TIME_MOST) or None,
         url=parsed.url,
-        name=clipped(parsed.name, limits.NAME_BYTES) if parsed.name else None,
+        name=truncate_utf8(parsed.name, limits.NAME_BYTES) if parsed.name else None,
     )

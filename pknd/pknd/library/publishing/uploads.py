@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 from urllib.parse import unquote
 
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
+from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 
 _MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
 """Length limits for a file name that every file system accepts."""
@@ -33,7 +33,7 @@ def file_name(link: FoundLink) -> str:
 
 def linked_file_names(text: str) -> set[str]:
     """Collect the file names in a text's links, both as written and percent-decoded."""
-    names = {file_name(link) for link in found_links(text)}
+    names = {file_name(link) for link in find_links(text)}
     return names | {unquote(name) for name in names}
 
 
@@ -42,10 +42,12 @@ def embedded_names(text: str) -> list[str]:
 
     def is_embedded(link: FoundLink) -> bool:
         if link.form is LinkForm.INLINE:
-            return bool(_EMBED_START.search(text, max(link.at - _MAX_ALT_TEXT_CHARS, 0), link.at))
-        return text.startswith("![[", link.at - 1) or text.startswith("<img", link.at)
+            return bool(
+                _EMBED_START.search(text, max(link.link_start - _MAX_ALT_TEXT_CHARS, 0), link.link_start)
+            )
+        return text.startswith("![[", link.link_start - 1) or text.startswith("<img", link.link_start)
 
-    return list(dict.fromkeys(file_name(link) for link in found_links(text) if is_embedded(link)))
+    return list(dict.fromkeys(file_name(link) for link in find_links(text) if is_embedded(link)))
 
 
 def hidden_names(text: str) -> set[str]:
@@ -56,7 +58,7 @@ def hidden_names(text: str) -> set[str]:
 def replace_names_with_ids(text: str, items: Mapping[str, str]) -> str:
     """Replace the file names in a text's links by `pkn:` links to their items."""
     parts, position = [], 0
-    for link in found_links(text):
+    for link in find_links(text):
         name, begin, end = file_name(link), link.begin, link.end
         if (item := items.get(name) or items.get(unquote(name))) is None:
             continue

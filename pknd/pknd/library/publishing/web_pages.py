@@ -22,17 +22,17 @@ from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
 from pknd.base.places import Place, place_of_host
-from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
+from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.http_client.client import Answer, HttpClient, Limits
+from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.urls import web_address
-from pknd.formats.media.facts import Facts, unpacked
+from pknd.formats.http_client.urls import parse_web_address
+from pknd.formats.media.facts import Facts, decode_facts
 from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.sources.web_pages import plain_text
 
-_FETCH_LIMITS = Limits(most_bytes=16 * 1024 * 1024, seconds=20)
+_FETCH_LIMITS = FetchLimits(max_bytes=16 * 1024 * 1024, seconds=20)
 """Size and time limits of a fetch. A paper as PDF fits, and the user is waiting."""
 _MAX_HTML_BYTES = 4 * 1024 * 1024
 """Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
@@ -72,7 +72,7 @@ class WebPageFetcher:
 
     async def fetch(self, url: str) -> WebPage:
         """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
-        host = web_address(url).host or ""
+        host = parse_web_address(url).host or ""
         is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
         try:
             response = await self._client.fetch(url, types=_ACCEPTED_TYPES, limits=_FETCH_LIMITS)
@@ -80,8 +80,10 @@ class WebPageFetcher:
             problem = "; ".join(filter(None, (error.message, error.hint)))
             return WebPage(problem=problem, is_private=is_private or error.is_private)
         extracted, is_markdown = await asyncio.to_thread(self._extract_text, response)
-        text = clipped(extracted.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
-        title = clipped(" ".join(extracted.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES).strip()
+        text = truncate_utf8(extracted.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
+        title = truncate_utf8(
+            " ".join(extracted.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES
+        ).strip()
         text_problem = None if text else "the page has no readable text"
         return WebPage(title, text, text_problem, is_private or response.is_private, is_markdown)
 
@@ -89,19 +91,19 @@ class WebPageFetcher:
         """End the child process that parses HTML."""
         self._article_reader.close()
 
-    def _extract_text(self, response: Answer) -> tuple[Facts, bool]:
+    def _extract_text(self, response: FetchResult) -> tuple[Facts, bool]:
         """Extract title and text, and tell whether the text is Markdown."""
         data = response.data or b""
         if response.media_type == PDF:
-            return self._media.facts(PDF, reader_of(data), len(data)) or Facts(), False
+            return self._media.read_facts(PDF, reader_of(data), len(data)) or Facts(), False
         source = decode_html(data, response.charset)
         if response.media_type not in _HTML_TYPES:
             return Facts(text=source), False
         data = source.encode("utf-8", "replace")[:_MAX_HTML_BYTES]
         request = {"do": "article", "size": len(data), "address": response.address}
-        reply = self._article_reader.ask(request, reader_of(data), len(data))
+        reply = self._article_reader.send_request(request, reader_of(data), len(data))
         with suppress(ValueError):
-            if (article := unpacked(reply or b"")).text:
+            if (article := decode_facts(reply or b"")).text:
                 return article, True
         # A list of links has no article, and still has words.
         title, text = title_and_text(source)
@@ -111,7 +113,7 @@ class WebPageFetcher:
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
     """Build a WebPage from the text of an RSS or Atom entry."""
     # Strip the URLs: in a paid feed they contain a secret.
-    return WebPage(title, clipped(_URL_OR_MARKUP.sub("", markdown), MAX_PAGE_BYTES).strip())
+    return WebPage(title, truncate_utf8(_URL_OR_MARKUP.sub("", markdown), MAX_PAGE_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:
@@ -120,7 +122,7 @@ def with_web_page(item: Item, text: str) -> Item:
     first_paragraph = _PARAGRAPH.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
     return replace(
         item,
-        excerpt=clipped(
+        excerpt=truncate_utf8(
             excerpt_of(text[first_paragraph.start() if first_paragraph else 0 :], item.title),
             limits.EXCERPT_BYTES,
         ),

@@ -11,7 +11,7 @@ from pkn_protocol.control.items import ItemDetail, Recording, Reference, TimedPa
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pkn_protocol.records.model import Record
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.library.links.companion_files import companion_files, episode_of, is_recording, is_transcript
 from pknd.storage.store.contents.blocks import is_complete
@@ -38,7 +38,7 @@ def with_recordings(
     spoken = read_transcript(detail.text or "", detail.media_type or "")
     for transcript in transcripts[:1] if detail.media_type == "text/plain" else transcripts:
         spoken = read_transcript(
-            read_text(db, files, transcript, max_bytes=ANALYSED_TEXT_BYTES) or "", "text/plain"
+            read_text(db, files, transcript, max_bytes=MAX_ANALYSED_BYTES) or "", "text/plain"
         )
         if spoken:
             break

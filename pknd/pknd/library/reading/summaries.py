@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
-from pknd.formats.capture.syntax.excerpts import shown_excerpt
+from pknd.formats.capture.syntax.excerpts import plain_excerpt
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.links.companion_files import episode_of
 from pknd.library.remarks.answer_notes import speaker_of
@@ -73,7 +73,7 @@ def summary_of(
         distance=view.distance(record.author, record.audience),
         time=record.time,
         tags=wording.tags,
-        excerpt=shown_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
+        excerpt=plain_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,

@@ -11,12 +11,12 @@ from typing import TypeVar
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.recognised import SCAN, SPEECH
 from pknd.base.threads import background_threads
-from pknd.formats.hub.download import Download
+from pknd.formats.hub.download import ModelDownload
 from pknd.formats.media.reader import MediaReader
-from pknd.formats.recognition.programs import Runner
+from pknd.formats.recognition.programs import ProgramRunner
 from pknd.formats.recognition.scans import Tesseract
-from pknd.formats.recognition.speech import PUBLISHED, Whisper, find_ffmpeg
-from pknd.formats.recognition.steps import Step
+from pknd.formats.recognition.speech import WHISPER_MODELS, Whisper, find_ffmpeg
+from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.contents.parts import make_range_reader
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index.index import language_totals
@@ -31,15 +31,15 @@ class RecognitionEngines:
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
         self._store, self._config = store, config
         self._thread = background_threads(1, "pkn-recognise")
-        self._runner = Runner()
+        self._runner = ProgramRunner()
         self._reader = MediaReader(raises_kills=True)
         self._tesseract: Tesseract | None = None
         self._whisper: Whisper | None = None
-        self.download: Download | None = None
+        self.download: ModelDownload | None = None
 
     async def recognise(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
-    ) -> AsyncGenerator[Step, None]:
+    ) -> AsyncGenerator[RecognitionStep, None]:
         """Recognise a content between two positions. Raises as the engines and `make_range_reader` do."""
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(
@@ -61,15 +61,15 @@ class RecognitionEngines:
 
     def _recognise_blocking(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
-    ) -> Generator[Step, None, None]:
+    ) -> Generator[RecognitionStep, None, None]:
         read, size = make_range_reader(self._store, payload), payload.size
         if kind == SCAN:
-            yield from (self._tesseract or self._find_tesseract()).steps(
+            yield from (self._tesseract or self._find_tesseract()).recognise(
                 payload.type, read, size, start, stop
             )
         elif self._whisper is not None:
-            facts = self._reader.facts(payload.type, read, size, text=False)
-            yield from self._whisper.steps(read, size, start, stop, facts.duration_ms if facts else None)
+            facts = self._reader.read_facts(payload.type, read, size, text=False)
+            yield from self._whisper.recognise(read, size, start, stop, facts.duration_ms if facts else None)
 
     async def find_tesseract(self) -> Tesseract:
         """Look for the program and its packs again. Raises Missing."""
@@ -93,10 +93,10 @@ class RecognitionEngines:
 
     async def _fetch_speech_model(self) -> Path:
         config = self._config()
-        if (model := PUBLISHED.get(config.speech_model)) is None:
+        if (model := WHISPER_MODELS.get(config.speech_model)) is None:
             return Path(config.speech_model)
-        self.download = download = Download(config.proxy)
-        folder = await self._in_thread(lambda: download.folder_of(model))
+        self.download = download = ModelDownload(config.proxy)
+        folder = await self._in_thread(lambda: download.fetch_model(model))
         self.download = None
         return folder
 

@@ -118,7 +118,7 @@ class RecognitionService:
             awaiting_content,
             title,
             None if fraction_done is None else int(100 * fraction_done),
-            (download.received or None) if download and title else None,
+            (download.received_bytes or None) if download and title else None,
             self._obstacles(),
             failure_count,
             failed,

@@ -21,11 +21,11 @@ from pkn_protocol.records.recognised import SCAN, SPEECH, RecognisedText, recogn
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.worker import ProcessKilled
-from pknd.formats.capture.files.media_types import HEAD_BYTES, PLAIN_BYTES, media_type
+from pknd.formats.capture.files.media_types import HEAD_BYTES, OCTET_STREAM, detect_media_type
 from pknd.formats.hub.download import ModelError
-from pknd.formats.missing_text import GAPS
-from pknd.formats.recognition.programs import UNKNOWN_FORMAT, FileFailed, Missing, NoSound
-from pknd.formats.recognition.steps import Step
+from pknd.formats.missing_text import ILLEGIBLE_PART
+from pknd.formats.recognition.programs import UNKNOWN_FORMAT, MissingDependency, NoSound, RecognitionFailed
+from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.contents.parts import make_range_reader
 from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.preconditions import WriteConflict, same_heads
@@ -68,7 +68,7 @@ _UNSUPPORTED_TYPE_MESSAGES = {
 }
 
 
-class _NeedsConsent(FileFailed):
+class _NeedsConsent(RecognitionFailed):
     """The file is read once the user agrees."""
 
 
@@ -131,12 +131,12 @@ class RecognitionSession:
     async def _check_language_packs(self) -> None:
         self._next_pack_check = self._env.monotonic() + _RECHECK_SECONDS / 2
         engine_names, missing_packs = {SPEECH: self._model}, list[str]()
-        with suppress(Missing, ProcessKilled):  # The first scan reports it.
+        with suppress(MissingDependency, ProcessKilled):  # The first scan reports it.
             tesseract = await self.engines.find_tesseract()
             engine_names[SCAN], pack_error, missing_packs = (
-                "+".join(sorted(tesseract.packs)),
-                tesseract.missing,
-                tesseract.lacking,
+                "+".join(sorted(tesseract.language_packs)),
+                tesseract.missing_pack_error,
+                tesseract.missing_packs,
             )
             self.missing_pack = Obstacle(str(pack_error), pack_error.command) if pack_error else None
         try:
@@ -175,7 +175,7 @@ class RecognitionSession:
             problem, empty_reason = None, "it has no sound"
         except WriteConflict:
             return
-        except Missing as error:
+        except MissingDependency as error:
             self.obstacles[kind] = Obstacle(str(error), error.command)
             self._back_off(kind, _RECHECK_SECONDS)
             return
@@ -191,7 +191,7 @@ class RecognitionSession:
                 self._back_off(file.rowid, _MAX_FILE_BACKOFF_SECONDS)
                 return
             problem = _KILLED_MESSAGE
-        except FileFailed as error:
+        except RecognitionFailed as error:
             problem, needs_consent = str(error), isinstance(error, _NeedsConsent)
         except (LookupError, OriginalChanged, BadManifest, BadChunk):
             problem = "its content has changed or is damaged on this computer"
@@ -230,14 +230,14 @@ class RecognitionSession:
             if may_have_erased_words(db, version) or (
                 job.asked and has_erasure(db, version, stored_words(db, version))
             ):
-                raise FileFailed(ERASED_MESSAGE)
+                raise RecognitionFailed(ERASED_MESSAGE)
             # A reading that found nothing leaves no record. So the first one here may be a further one.
             erasures = TeamErasures(db, self._publisher.people)
             if erasures.digest_after(version) not in (b"", job.agreed) and not (
                 job.agreed is None and erasures.is_new_upload(version)
             ):
                 refusal = repeat_refusal_reason(db, file, stored_words(db, version))
-                raise FileFailed(refusal) if refusal else _NeedsConsent(NEEDS_CONSENT_MESSAGE)
+                raise RecognitionFailed(refusal) if refusal else _NeedsConsent(NEEDS_CONSENT_MESSAGE)
 
         state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:
@@ -245,24 +245,27 @@ class RecognitionSession:
         if is_transcribed or (payload := item.payload) is None:
             return None, None
         if words.is_complete and not job.asked:
-            return (job.problem or GAPS) if words.has_gaps else None, None
+            return (job.problem or ILLEGIBLE_PART) if words.has_gaps else None, None
         if payload.type in _UNSUPPORTED_TYPE_MESSAGES:
             return _UNSUPPORTED_TYPE_MESSAGES[payload.type], None
         await self._store.read(check_allowed)
         await self._contents.require(file, _FETCH_TIMEOUT_SECONDS)
-        if payload.type == PLAIN_BYTES:
+        if payload.type == OCTET_STREAM:
             head = await asyncio.to_thread(lambda: make_range_reader(self._store, payload)(0, HEAD_BYTES))
-            if await asyncio.to_thread(media_type, head, item.name or "", whole=False) == PLAIN_BYTES:
+            if (
+                await asyncio.to_thread(detect_media_type, head, item.name or "", is_complete=False)
+                == OCTET_STREAM
+            ):
                 return UNKNOWN_FORMAT, None
             return "its format was unknown when it was added; upload it again", None
         kind, secrets, problems = recognition_kind_of(version), list[str](), list[str]()
         self.current_file = item.title, None
 
-        async def recognise_range(start: int, stop: int | None) -> AsyncGenerator[Step, None]:
+        async def recognise_range(start: int, stop: int | None) -> AsyncGenerator[RecognitionStep, None]:
             async with aclosing(self.engines.recognise(kind, payload, start, stop)) as steps:
                 async for step in steps:
                     self.obstacles.pop(kind or SCAN, None)
-                    self.current_file = item.title, step.share
+                    self.current_file = item.title, step.progress
                     problems.extend([step.problem] if step.problem else [])
                     yield step
 
@@ -297,5 +300,5 @@ class RecognitionSession:
             or words.paragraphs
             or (payload.type == PDF and (embedded_text is None or embedded_text.text))
         ):
-            return GAPS if words.has_gaps else None, None
+            return ILLEGIBLE_PART if words.has_gaps else None, None
         return None, f"no {'speech' if kind == SPEECH else 'writing'} was found in it"

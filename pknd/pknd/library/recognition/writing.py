@@ -19,9 +19,9 @@ from pkn_protocol.records.recognised import (
     split_to_fit,
 )
 from pkn_protocol.search.believed import document_of
-from pknd.formats.capture.secrets.contents import secret_content
-from pknd.formats.recognition.programs import FileFailed
-from pknd.formats.recognition.steps import WINDOW_SECONDS, Step
+from pknd.formats.capture.secrets.contents import find_secret_in_content
+from pknd.formats.recognition.programs import RecognitionFailed
+from pknd.formats.recognition.steps import WINDOW_SECONDS, RecognitionStep
 from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -34,7 +34,7 @@ async def write_words(
     state: ItemState,
     version: Record,
     start: int,
-    steps: AsyncIterator[Step],
+    steps: AsyncIterator[RecognitionStep],
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
@@ -60,7 +60,7 @@ async def write_words(
             if full_parts:
                 await write(*full_parts)
             pending_part = rest
-    except FileFailed:
+    except RecognitionFailed:
         if pending_part.paragraphs:
             await write(pending_part)
         raise
@@ -78,13 +78,13 @@ async def replace_words(
     version: Record,
     old_words: RecognisedText,
     reading_number: int,
-    recognise_range: Callable[[int, int | None], AsyncGenerator[Step, None]],
+    recognise_range: Callable[[int, int | None], AsyncGenerator[RecognitionStep, None]],
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
     """Write a further reading in one commit, so that a restart leaves the earlier one whole.
 
-    Raises FileFailed after it has written the words before the failure.
+    Raises RecognitionFailed after it has written the words before the failure.
     """
     parts, old_part, failure = (
         list[RecognisedPart](),
@@ -102,7 +102,7 @@ async def replace_words(
                     part = _append_step(
                         part, step._replace(paragraphs=old_paragraphs or step.paragraphs), gaps, on_secret
                     )
-        except FileFailed as error:
+        except RecognitionFailed as error:
             failure, end = error, min(part.end, stop or part.end)
             if recognition_kind_of(version) == SPEECH and end < (stop or old_words.end):
                 # The last earlier paragraph may go on behind the failure, so it must stay.
@@ -127,7 +127,7 @@ async def replace_words(
         if stored_words(db, version) != old_words:
             raise WriteConflict
         if not has_room_for_parts(db, version.item_id, len(parts)):
-            raise FileFailed("it has too many words for a further reading")
+            raise RecognitionFailed("it has too many words for a further reading")
 
     if parts:
         await publisher.commit(recognised_word_drafts(version, parts), check_unchanged, *preconditions)
@@ -136,7 +136,7 @@ async def replace_words(
 
 
 def _append_step(
-    part: RecognisedPart, step: Step, gaps: list[int], on_secret: Callable[[str], None]
+    part: RecognisedPart, step: RecognitionStep, gaps: list[int], on_secret: Callable[[str], None]
 ) -> RecognisedPart:
     """Add a step to a part, and its last position to `gaps` if it has a problem."""
     paragraphs = (
@@ -157,6 +157,6 @@ def _split_part(long_part: RecognisedPart, gaps: list[int], version: Record) -> 
 def _is_free_of_secrets(text: str, on_secret: Callable[[str], None]) -> bool:
     """Check a private file's words too, since they follow it to other readers."""
     data = text.encode()
-    if (secret_kind := secret_content("text.md", data, lambda: data)) is not None:
+    if (secret_kind := find_secret_in_content("text.md", data, lambda: data)) is not None:
         on_secret(secret_kind)
     return secret_kind is None

@@ -9,7 +9,7 @@ from functools import cached_property
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Quote
 from pkn_protocol.text.passages import QuotableText
-from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get_record

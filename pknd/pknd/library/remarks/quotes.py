@@ -15,8 +15,8 @@ from pkn_protocol.text.passages import QuotableText, remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.marks import plain_prose
-from pknd.formats.html.passages import words_of
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
+from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 
 _MEMO_CHARS = 4_000_000
@@ -115,15 +115,15 @@ class QuoteService:
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
             shared_text = await asyncio.to_thread(without_comments, item.text, item.media_type)
-            markup = await self._renderer.text(shared_text, item.media_type, item.title, slot=slot)
+            markup = await self._renderer.render_text(shared_text, item.media_type, item.title, slot=slot)
         passages_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
 
         def extract_passages() -> QuotableText:
-            from pknd.formats.html.texts import cleaned  # A daemon starts without nh3.
+            from pknd.formats.html.sanitizer import sanitize_html  # A daemon starts without nh3.
 
             # Links keep the words that were written. The title of a target may be a secret of this reader.
             return passages_slot.keep(
-                QuotableText(words_of(cleaned(markup, lambda _: None))), 10 * len(markup)
+                QuotableText(text_of_html(sanitize_html(markup, lambda _: None))), 10 * len(markup)
             )
 
         return passages_slot.value or await asyncio.to_thread(extract_passages)

@@ -34,8 +34,8 @@ from pkn_protocol.records.referrals import CLOSED, CLOSED_TEXT, MAX_ANSWER_BYTES
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.secrets.addresses import private_reason
-from pknd.formats.capture.secrets.contents import secret_content
+from pknd.formats.capture.secrets.addresses import private_url_reason
+from pknd.formats.capture.secrets.contents import find_secret_in_content
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.contents.hidden_comments import restore_hidden_comments, split_hidden_comments
 from pknd.library.links.mentions import (
@@ -386,7 +386,7 @@ class RemarkService:
     async def _share_feed_entry(self, target: StoredRecord, item: Item, audience: str, note: str) -> Remark:
         """Share an RSS or Atom entry by publishing a bookmark of its URL. The text is not copied."""
         store = self._env.store
-        if reason := "it has no web address" if item.url is None else private_reason(item.url):
+        if reason := "it has no web address" if item.url is None else private_url_reason(item.url):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{_quoted_title(target)} is not shared: {reason}",
@@ -639,7 +639,7 @@ def _check_size(text: str, kind: str, max_bytes: int = limits.TEXT_BYTES) -> Non
 def check_no_secret(text: str, audience: str) -> None:
     """Raise DomainError if a text that is not private contains keys or passwords. Blocking."""
     data = text.encode("utf-8")
-    secret_kind = None if audience == PRIVATE else secret_content("text.md", data, lambda: data)
+    secret_kind = None if audience == PRIVATE else find_secret_in_content("text.md", data, lambda: data)
     if secret_kind is not None:
         raise DomainError(
             ErrorCode.CONFIDENTIAL, f"the text holds {secret_kind}, and others would get it", "leave that out"

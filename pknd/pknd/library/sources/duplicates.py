@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
@@ -56,7 +56,7 @@ class DuplicateItems:
         candidates, confirmed = await store.read(lambda db: list(self._find_candidates(db))), []
         paired_items: set[Cid] = set()
         for done, pair in enumerate(candidates):
-            yield Progress(done, len(candidates), shown(pair.source.path))
+            yield Progress(done, len(candidates), format_path(pair.source.path))
             items = {pair.source.item, pair.other.item_id}
             if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_match_file, pair):
                 paired_items |= items
@@ -66,12 +66,15 @@ class DuplicateItems:
             pair for pair, reason in zip(confirmed, reasons, strict=True) if request.retract and not reason
         ]
         for done, pair in enumerate(to_retract):
-            yield Progress(done, len(to_retract), shown(pair.source.path))
+            yield Progress(done, len(to_retract), format_path(pair.source.path))
             await self._retract(pair)
         yield Duplicates(
             tuple(
                 Duplicate(
-                    shown(pair.source.path), cid_text(pair.source.item), cid_text(pair.other.item_id), reason
+                    format_path(pair.source.path),
+                    cid_text(pair.source.item),
+                    cid_text(pair.other.item_id),
+                    reason,
                 )
                 for pair, reason in zip(confirmed, reasons, strict=True)
             ),

@@ -14,7 +14,7 @@ from pathlib import Path
 from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.canonical_paths import (
     EXPORTS_ROOT,
@@ -133,8 +133,8 @@ def warn_of_source_file(
     if path is None or (edit_path is not None and canonical_path(Path(edit_path)) == path):
         return ()
     if is_suggested or merges_edits(db, item):
-        return (f"{shown(path)} stays as it is; its later changes are merged with this edit",)
-    return (f"importing {shown(path)} again replaces this edit if the file has changed",)
+        return (f"{format_path(path)} stays as it is; its later changes are merged with this edit",)
+    return (f"importing {format_path(path)} again replaces this edit if the file has changed",)
 
 
 def merges_edits(db: sqlite3.Connection, item: Cid) -> bool:

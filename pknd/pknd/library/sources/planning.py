@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
@@ -147,7 +147,7 @@ class FilePlan:
         """Describe the old item that remains when a file is republished for a different audience."""
         if self.left is None or self.source is None:
             return None
-        return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
+        return LeftItem(format_path(self.file.path), cid_text(self.source.item), self.left, self.audience)
 
 
 def plan_file(

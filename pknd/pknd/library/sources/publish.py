@@ -16,13 +16,13 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
+from pknd.formats.capture.fields.language import LANGUAGE_HINT, normalise_language_tag
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.notes.titles import title_from
+from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_reason
+from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.contents.secret_check import check_secret
@@ -105,7 +105,7 @@ def capture_input(request: PublishRequest) -> PublishInput:
     if request.text is not None and len(parts) == 1:
         parsed = capture_markdown(request.text, fallback_title="")
         # Of what its author wrote no line is the title before the front matter is told from it.
-        title = parsed.title or title_from(parsed.excerpt or parsed.text or "")
+        title = parsed.title or derive_title(parsed.excerpt or parsed.text or "")
         titled = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))
         return PublishInput(apply_request_fields(titled, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
@@ -133,7 +133,7 @@ def _load_into_memory(parsed: ParsedContent) -> ParsedContent:
         if parsed.size > MAX_COPIED_BYTES:
             raise DomainError(
                 ErrorCode.TOO_LARGE,
-                f"{shown(parsed.path)} is too large to keep a copy of it",
+                f"{format_path(parsed.path)} is too large to keep a copy of it",
                 "publish it from where it lies",
             )
         data = parsed.path.read_bytes()
@@ -245,7 +245,7 @@ def plan_publication(
         check_may_edit(state_of(db, newest.record.item_id), people)
         cautions = (LEAVES_TRASH_WARNING,) if cautions else ()
     if file_plan.is_erased:
-        raise DomainError(ErrorCode.CONFLICT, f"{shown(file.path)}: {ERASED_NOTICE}", CHECK_FILE_HINT)
+        raise DomainError(ErrorCode.CONFLICT, f"{format_path(file.path)}: {ERASED_NOTICE}", CHECK_FILE_HINT)
     draft, warning = draft_file_version(db, files, file_plan, file_content, people, default_lang=default_lang)
     warnings = [*cautions] if warning is None else [*cautions, warning]
     if file_plan.left is not None and source is not None:
@@ -377,7 +377,7 @@ def _reason_to_stay_private(publish_input: PublishInput, request: PublishRequest
     """Return why a bookmark's URL looks too private to share by default, or None if it may be shared."""
     if request.audience is not None or publish_input.parsed.audience is not None:
         return None
-    return IN_PRIVATE_NETWORK if publish_input.web_page.is_private else private_reason(request.url or "")
+    return IN_PRIVATE_NETWORK if publish_input.web_page.is_private else private_url_reason(request.url or "")
 
 
 def _old_copy_notice(audience: str, item: Cid, attachments: int = 0) -> str:
@@ -421,6 +421,6 @@ def parse_language(text: str | None) -> str | None:
     if text is None:
         return None
     try:
-        return language_tag(text)
+        return normalise_language_tag(text)
     except ValueError as error:
         raise DomainError(ErrorCode.BAD_REQUEST, str(error), f"give {LANGUAGE_HINT}") from None

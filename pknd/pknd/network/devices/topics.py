@@ -17,7 +17,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
 from pkn_protocol.values import value_class
-from pknd.formats.http_client.urls import web_address
+from pknd.formats.http_client.urls import parse_web_address
 from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import is_device_name
 from pknd.social.people.petnames import validate_petname
@@ -371,7 +371,7 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
     )
     if digest_of(first_url).hex() != name:
         raise ValueError("a feed under another name")
-    web_address(url)
+    parse_web_address(url)
     existing, tags = (
         existing or feed_by_url(db, url),
         checked_list(fields.take("tags"), "tags", 0, len(value)),

@@ -27,7 +27,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
 from pknd.base.version import release_numbers
-from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
+from pknd.formats.capture.fields.language import LANGUAGE_HINT, normalise_language_tag
 from pknd.storage.config.rank import RANK_SETTINGS
 from pknd.storage.config.rule import SettingRule, number_parser
 
@@ -224,7 +224,7 @@ def _model_parser(*model_names: str) -> Callable[[str], str]:
 def _parse_languages(text: str) -> tuple[str, ...]:
     if not (tags := text.replace(",", " ").split()):
         raise ValueError
-    return tuple(map(language_tag, tags))
+    return tuple(map(normalise_language_tag, tags))
 
 
 def _parse_proxy(text: str) -> str:
@@ -387,7 +387,7 @@ SETTINGS: dict[str, SettingRule] = {
         "Without it others get them without that.",
     ),
     "lang": SettingRule(
-        language_tag,
+        normalise_language_tag,
         "en",
         LANGUAGE_HINT,
         'lang = "de"',

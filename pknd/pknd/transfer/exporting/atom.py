@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.values import value_class
-from pknd.formats.xml_text import xml_text
+from pknd.formats.xml_text import sanitize_xml_text
 
 _ATOM_NAMESPACE = "http://www.w3.org/2005/Atom"
 _LANG_ATTRIBUTE = "{http://www.w3.org/XML/1998/namespace}lang"
@@ -83,11 +83,11 @@ def _fill_entry(element: Element, entry: AtomEntry) -> None:
     if entry.uri:
         _add_element(author, "uri", entry.uri)
     for tag in entry.tags:
-        SubElement(element, "category", term=xml_text(tag))
+        SubElement(element, "category", term=sanitize_xml_text(tag))
     _add_links(element, [("alternate", entry.url)])
     for media in entry.media:
         attributes = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
-        SubElement(element, "link", {**attributes, "href": xml_text(media.url)})
+        SubElement(element, "link", {**attributes, "href": sanitize_xml_text(media.url)})
     # Whoever has neither a web page nor a text to lead to must have a text (4.1.2), even an empty one.
     if entry.summary:
         _add_element(element, "summary", entry.summary)
@@ -97,11 +97,11 @@ def _fill_entry(element: Element, entry: AtomEntry) -> None:
 def _add_links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:
     for rel, address in links:
         if address:
-            SubElement(parent, "link", rel=rel, href=xml_text(address))
+            SubElement(parent, "link", rel=rel, href=sanitize_xml_text(address))
 
 
 def _add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
-    SubElement(parent, name, attributes).text = xml_text(text)
+    SubElement(parent, name, attributes).text = sanitize_xml_text(text)
 
 
 def format_timestamp(time: int) -> str:

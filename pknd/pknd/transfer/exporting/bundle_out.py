@@ -24,7 +24,7 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.library.contents.reader import ContentReader
 from pknd.library.versions.item_text import load_versions
@@ -87,7 +87,7 @@ class BundleExport:
                     yield Progress(start + len(batch), len(rows), "items")
                 backup_path = None
                 if await self._env.store.read(partial(is_last_copy_bundle, path=path, now=self._env.now())):
-                    backup_path = shown(await asyncio.to_thread(set_aside, path))
+                    backup_path = format_path(await asyncio.to_thread(set_aside, path))
                 size = replacement.file.tell()
                 await asyncio.to_thread(replacement.commit)
         except OSError as error:
@@ -257,5 +257,5 @@ def _find_needed_versions(
 
 def _write_error(path: Path, error: OSError) -> DomainError:
     return DomainError(
-        ErrorCode.CONFLICT, f"{shown(path)} cannot be written: {error.strerror}", "choose another place"
+        ErrorCode.CONFLICT, f"{format_path(path)} cannot be written: {error.strerror}", "choose another place"
     )

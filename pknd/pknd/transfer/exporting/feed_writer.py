@@ -18,8 +18,8 @@ from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
 from pkn_protocol.values import value_class
 from pknd.finding.search.service import Queries
 from pknd.finding.search.unquoted_retry import final_result
+from pknd.formats.html.conflict_frames import prepend_notice
 from pknd.formats.html.renderer import Renderer
-from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
 from pknd.library.versions.incomplete_text import incomplete_item_warning
@@ -230,8 +230,8 @@ class FeedWriter:
     ) -> str:
         if not item.text:
             return ""
-        markup = with_remark(
-            await renderer.text(item.text, item.media_type, item.title), incomplete_item_warning(item)
+        markup = prepend_notice(
+            await renderer.render_text(item.text, item.media_type, item.title), incomplete_item_warning(item)
         )
         media_urls = {}
         for linked in item.linked:
@@ -240,7 +240,7 @@ class FeedWriter:
                 if is_allowed_in_feed(choice, media_item.audience):
                     media_urls[f"/items/{linked.id}"] = content_url(media_item)
         # Templates and their libraries take memory, and most daemons write no feed.
-        from pknd.formats.html.texts import cleaned
+        from pknd.formats.html.sanitizer import sanitize_html
         from pknd.library.links.resolved import Links
 
         # The title of an item that is not in the feed must not become the words of a link.
@@ -251,5 +251,7 @@ class FeedWriter:
             return media_urls.get(links.find_url(href) or "")
 
         return str(
-            await asyncio.to_thread(lambda: cleaned(links.rewrite_html(markup), resolve_link, resolve_link))
+            await asyncio.to_thread(
+                lambda: sanitize_html(links.rewrite_html(markup), resolve_link, resolve_link)
+            )
         )

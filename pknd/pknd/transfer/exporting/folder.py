@@ -23,15 +23,15 @@ from pknd.base.disk import (
 )
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import check_downloaded, unless_absent, unreadable
-from pknd.formats.capture.notes.export_notes import (
+from pknd.formats.capture.files.unreadable import check_downloaded, suppress_missing, unreadable_error
+from pknd.formats.capture.notes.export_manifest import (
+    MANIFEST_NAME,
     MAX_MANIFEST_BYTES,
-    NOTE_NAME,
-    ExportNote,
-    NotedFields,
-    NotedFile,
-    note_text,
-    parse_note,
+    ExportedFields,
+    ExportManifest,
+    ManifestEntry,
+    parse_manifest,
+    serialise_manifest,
 )
 from pknd.transfer.exporting.last_copies import LastCopyChecker
 
@@ -64,7 +64,7 @@ class ExportFolder:
         except OSError as error:
             raise _write_error(root, error) from error
         root_manifest = _read_manifest(root)
-        self._previous_files: dict[str, NotedFile] = {}
+        self._previous_files: dict[str, ManifestEntry] = {}
         for folder in ("", *(name for name in root_manifest.folders if _is_safe_subfolder(name))):
             for name, manifest_entry in _read_manifest(root / folder).files.items():
                 if "/" not in name:
@@ -72,7 +72,7 @@ class ExportFolder:
                     self._previous_files[path] = last_copy_checker.adopt_if_imported(
                         root / path, manifest_entry
                     )
-        self._current_files: dict[str, NotedFile] = {}
+        self._current_files: dict[str, ManifestEntry] = {}
         self._write_lock = threading.Lock()
         self._is_aborted = False
 
@@ -117,7 +117,7 @@ class ExportFolder:
         content: bytes | Iterable[bytes],
         *,
         time: int,
-        fields: NotedFields | None = None,
+        fields: ExportedFields | None = None,
         version: Cid | None = None,
     ) -> None:
         """Write a file, unless it has these bytes already or is not ours; `time` in ms.
@@ -151,7 +151,7 @@ class ExportFolder:
         item: Cid | None,
         content: bytes | Iterable[bytes],
         time: int,
-        fields: NotedFields | None,
+        fields: ExportedFields | None,
         version: Cid | None,
     ) -> None:
         target = self.root / path
@@ -165,7 +165,7 @@ class ExportFolder:
                 if isinstance(content, bytes)
                 else _write_and_hash(temp_path, content)
             )
-            manifest_entry = NotedFile("" if item is None else cid_text(item), digest, fields)
+            manifest_entry = ManifestEntry("" if item is None else cid_text(item), digest, fields)
             if item is not None:
                 manifest_entry = self._last_copy_checker.with_origin(manifest_entry)
             if version is not None:
@@ -199,7 +199,7 @@ class ExportFolder:
         except OSError as error:
             raise _write_error(target, error) from error
 
-    def _save_last_copy(self, path: str, successor: NotedFile) -> None:
+    def _save_last_copy(self, path: str, successor: ManifestEntry) -> None:
         if self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
             backup_path = set_aside(self.root / path).relative_to(self.root).as_posix()
             self._current_files[backup_path] = replace(self._previous_files[path], aside=True)
@@ -278,19 +278,19 @@ class ExportFolder:
         self.removed += 1
 
     def _write_manifests(self) -> None:
-        by_folder: dict[str, dict[str, NotedFile]] = {"": {}}
+        by_folder: dict[str, dict[str, ManifestEntry]] = {"": {}}
         for path, manifest_entry in list(self._current_files.items()):
             folder, _, name = path.rpartition("/")
             by_folder.setdefault(folder, {})[name] = manifest_entry
         previous_folders = {path.rpartition("/")[0] for path in self._previous_files}
         for folder in previous_folders - by_folder.keys():
             if not self._crosses_symlink(f"{folder}/"):
-                (self.root / folder / NOTE_NAME).unlink(missing_ok=True)
+                (self.root / folder / MANIFEST_NAME).unlink(missing_ok=True)
                 self._prune_empty_folders(folder)
         folders = tuple(sorted(folder for folder in by_folder if folder))
         for folder, files in by_folder.items():
-            manifest_path = self.root / folder / NOTE_NAME
-            data = note_text(ExportNote(files, () if folder else folders)).encode()
+            manifest_path = self.root / folder / MANIFEST_NAME
+            data = serialise_manifest(ExportManifest(files, () if folder else folders)).encode()
             if not manifest_path.exists() or manifest_path.read_bytes() != data:
                 replace_file(manifest_path, data, part=self.root / _TEMP_FILE_NAME, sync=False)
 
@@ -332,18 +332,18 @@ async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
     await asyncio.to_thread(folder.finish)
 
 
-def _read_manifest(folder: Path) -> ExportNote:
+def _read_manifest(folder: Path) -> ExportManifest:
     """Read a manifest. Without it, the files of retracted items would stay for ever."""
-    path = folder / NOTE_NAME
+    path = folder / MANIFEST_NAME
     try:
-        with unless_absent(path), open_regular(path) as file:
-            return parse_note(file.read(min(path.stat().st_size, MAX_MANIFEST_BYTES)))
+        with suppress_missing(path), open_regular(path) as file:
+            return parse_manifest(file.read(min(path.stat().st_size, MAX_MANIFEST_BYTES)))
         check_downloaded(path)
     except OSError as error:
         raise DomainError(
-            ErrorCode.CONFLICT, unreadable(path, error).message, "export again when it can be read"
+            ErrorCode.CONFLICT, unreadable_error(path, error).message, "export again when it can be read"
         ) from error
-    return ExportNote()
+    return ExportManifest()
 
 
 def _write_and_hash(path: Path, chunks: Iterable[bytes]) -> str:

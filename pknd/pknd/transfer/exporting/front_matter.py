@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import yaml
 
 from pknd.formats.capture.fields.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
-from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.notes.export_manifest import ExportedFields
 
 _PLAIN_SCALAR = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
 """Texts that are the same without quotes in YAML."""
@@ -20,7 +20,7 @@ _DAY_MS = 86_400_000
 
 def render_front_matter(
     item_id: str,
-    fields: NotedFields,
+    fields: ExportedFields,
     *,
     author: str | None = None,
     aliases: Sequence[str] = (),

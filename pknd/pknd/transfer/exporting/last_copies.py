@@ -16,7 +16,7 @@ from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
 from pkn_protocol.records.model import Record, Sealed
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.formats.capture.notes.export_manifest import ManifestEntry
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -44,10 +44,10 @@ class LastCopyChecker:
         self._env = env
         self._view = view
 
-    def with_origin(self, manifest_entry: NotedFile) -> NotedFile:
+    def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
         """Add to the note of a file what a later export needs to judge it."""
 
-        def add_origin(db: sqlite3.Connection) -> NotedFile:
+        def add_origin(db: sqlite3.Connection) -> ManifestEntry:
             if (current := current_version(db, parse_cid(manifest_entry.item))) is None:
                 return manifest_entry
             record = current.record
@@ -59,18 +59,18 @@ class LastCopyChecker:
 
         return self._env.store.read_blocking(add_origin)
 
-    def adopt_if_imported(self, path: Path, manifest_entry: NotedFile) -> NotedFile:
+    def adopt_if_imported(self, path: Path, manifest_entry: ManifestEntry) -> ManifestEntry:
         """Note that the user has imported a file. If it was a last copy, it belongs to the new item."""
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
         if source is None or self._is_site or not path.exists():
             return manifest_entry
         if self.is_last_copy(path, manifest_entry, rewritten=True):
-            manifest_entry = NotedFile(
+            manifest_entry = ManifestEntry(
                 cid_text(source.item), manifest_entry.digest, manifest_entry.fields, cid_text(source.record)
             )
         return replace(manifest_entry, original=True)
 
-    def is_last_copy(self, path: Path, manifest_entry: NotedFile, *, rewritten: bool) -> bool:
+    def is_last_copy(self, path: Path, manifest_entry: ManifestEntry, *, rewritten: bool) -> bool:
         """Tell whether the home lacks what a file has. `rewritten`: the export has its item's content."""
         try:
             return self._env.store.read_blocking(
@@ -80,7 +80,7 @@ class LastCopyChecker:
             return True
 
     def _is_last_copy(
-        self, db: sqlite3.Connection, path: Path, manifest_entry: NotedFile, rewritten: bool
+        self, db: sqlite3.Connection, path: Path, manifest_entry: ManifestEntry, rewritten: bool
     ) -> bool:
         item = parse_cid(manifest_entry.item)
         current = current_version(db, item)
@@ -99,7 +99,7 @@ class LastCopyChecker:
             return False
         return not is_complete(db, current.rowid) or lost_original_error(db, current.rowid) is not None
 
-    def _is_gone_on_purpose(self, db: sqlite3.Connection, item: Cid, manifest_entry: NotedFile) -> bool:
+    def _is_gone_on_purpose(self, db: sqlite3.Connection, item: Cid, manifest_entry: ManifestEntry) -> bool:
         """Tell whether an item was retracted, has expired, or is by a blocked person."""
         # Anybody can sign a retraction for any item.
         rows = db.execute("SELECT author, owner FROM retracted WHERE item = ?", (item,))

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP, names_in
 from pkn_protocol.values import dataclass
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.media_types import text_type
+from pknd.formats.capture.files.media_types import text_media_type
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import outermost_folders
 from pknd.social.trust.references import find_person
@@ -260,7 +260,7 @@ def _preferred_path(
 def file_name(exported: ExportedItem) -> str:
     name = exported.name if exported.source is None else _decode_name(exported.source.name)
     if exported.is_markdown:
-        if name is not None and text_type(name) == MARKDOWN:
+        if name is not None and text_media_type(name) == MARKDOWN:
             return portable_name(name)
         return portable_name(exported.title, ".md")
     return portable_name(name) if name else portable_name(exported.title, suffix_for(exported.media_type))

@@ -22,10 +22,10 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.saved_pages import SavedPage
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.team_index import INDEX_NAME
-from pknd.formats.capture.fields.front_matter import REMARKS_MARK
-from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.fields.front_matter import REMARKS_SEPARATOR
+from pknd.formats.capture.notes.export_manifest import ExportedFields
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
-from pknd.formats.capture.syntax.html_markdown import quoted
+from pknd.formats.capture.syntax.html_markdown import as_blockquote
 from pknd.library.contents.hidden_comments import insertions_of, restore_own_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
@@ -214,11 +214,11 @@ class MarkdownExport:
         )
         remarks = _render_remarks(db, files, exported.item, view, now=self._env.now())
         if (web_page := saved_page(db, version.record)) is not None:
-            remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
+            remarks = (remarks or REMARKS_SEPARATOR) + _web_page_section(web_page)
         if version_warning:
-            remarks = f"{remarks or REMARKS_MARK}\n## Other versions\n\n{version_warning}\n"
-        if not remarks and REMARKS_MARK in text:
-            remarks = REMARKS_MARK
+            remarks = f"{remarks or REMARKS_SEPARATOR}\n## Other versions\n\n{version_warning}\n"
+        if not remarks and REMARKS_SEPARATOR in text:
+            remarks = REMARKS_SEPARATOR
         return (fields + text + remarks).encode("utf-8", "replace")
 
 
@@ -297,14 +297,14 @@ def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, 
 
 def _export_fields(
     exported: ExportedItem, version: StoredRecord, item: Item, view: PeopleView
-) -> NotedFields:
+) -> ExportedFields:
     """The fields of an item. Others' items for some people are private here: an import of the export must
     not give them to the user's own circle."""
     record = version.record
     audience = audience_label(view, record.audience or PUBLIC)
     if exported.owner != view.me and audience != PUBLIC:
         audience = PRIVATE
-    return NotedFields(
+    return ExportedFields(
         exported.title, record.kind, audience, exported.tags, item.lang, record.dated, item.url
     )
 
@@ -316,13 +316,13 @@ def _render_remarks(
     remarks = remarks_on(db, item, now=now)
     if not remarks.comments and not remarks.ratings:
         return ""
-    return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
+    return REMARKS_SEPARATOR + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
 
 
 def _web_page_section(page: SavedPage) -> str:
     """Write the saved web page of a bookmark as a quotation."""
     if page.is_markdown:
-        return f"\n## Saved page\n\n{quoted(page.text.replace(REMARKS_MARK.strip(), ''))}\n"
+        return f"\n## Saved page\n\n{as_blockquote(page.text.replace(REMARKS_SEPARATOR.strip(), ''))}\n"
     text = page.text
     return (
         "\n## Saved page\n\n"

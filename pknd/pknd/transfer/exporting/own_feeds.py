@@ -30,7 +30,7 @@ from pknd.base.disk import (
 )
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.links.targets import item_id_in_link
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
@@ -83,14 +83,14 @@ class FeedExport:
                     missing.append(item.title)
             backup_path = None
             if await self._store.read(lambda db: is_last_copy_feed(db, path)):
-                backup_path = shown(await asyncio.to_thread(set_aside, path))
+                backup_path = format_path(await asyncio.to_thread(set_aside, path))
             await self._writer.record_saved_feed(text, request.choice)
             # The feed comes last, so that it never names what is not there yet.
             await asyncio.to_thread(replace_file, path, text, sync=False)
         except OSError as error:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{shown(path)} cannot be written: {error.strerror}",
+                f"{format_path(path)} cannot be written: {error.strerror}",
                 "choose another place",
             ) from error
         yield ExportedFeed(

@@ -12,7 +12,7 @@ from urllib.parse import quote, unquote
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.formats.capture.syntax.links import FoundLink, LinkForm, found_links
+from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 from pknd.library.links.targets import item_id_in_link
 
 _MARKDOWN_SUFFIX = ".md"
@@ -49,7 +49,7 @@ def with_relative_links(
         return text, ()
     by_item = {target.item: target for target in targets}
     parts, position, linked_items = [], 0, set[Cid]()
-    for link in found_links(text):
+    for link in find_links(text):
         item = item_id_in_link(link.target) or item_by_link.get(link.target)
         found = None if item is None else by_item.get(item)
         if found is None:

@@ -9,7 +9,7 @@ from html import escape
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.control.feeds import Podcast
-from pknd.formats.xml_text import xml_text
+from pknd.formats.xml_text import sanitize_xml_text
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, format_timestamp
 
 _NAMESPACES = {
@@ -37,15 +37,17 @@ def render_rss(feed: AtomFeed, podcast: Podcast, *, now: int) -> bytes:
         channel, "lastBuildDate", _format_date(max((episode.updated for episode in episodes), default=now))
     )
     if feed.url:
-        SubElement(channel, "atom:link", rel="self", type="application/rss+xml", href=xml_text(feed.url))
+        SubElement(
+            channel, "atom:link", rel="self", type="application/rss+xml", href=sanitize_xml_text(feed.url)
+        )
     _add_element(channel, "itunes:author", feed.author or "Unknown")
     _add_element(channel, "itunes:explicit", "true" if podcast.explicit else "false")
     if podcast.cover:
-        SubElement(channel, "itunes:image", href=xml_text(podcast.cover))
+        SubElement(channel, "itunes:image", href=sanitize_xml_text(podcast.cover))
     if podcast.category:
         parent = channel
         for name in podcast.category.split("/", 1):
-            parent = SubElement(parent, "itunes:category", text=xml_text(name.strip()))
+            parent = SubElement(parent, "itunes:category", text=sanitize_xml_text(name.strip()))
     for episode in episodes:
         _fill_episode(SubElement(channel, "item"), episode)
     indent(root)
@@ -63,7 +65,11 @@ def _fill_episode(element: Element, entry: AtomEntry) -> None:
     for tag in entry.tags:
         _add_element(element, "category", tag)
     media_type = _APPLE_MEDIA_TYPES.get(recording.media_type, recording.media_type)
-    attributes = {"url": xml_text(recording.url), "length": str(recording.size), "type": xml_text(media_type)}
+    attributes = {
+        "url": sanitize_xml_text(recording.url),
+        "length": str(recording.size),
+        "type": sanitize_xml_text(media_type),
+    }
     SubElement(element, "enclosure", attributes)
     _add_element(element, "itunes:author", entry.author or "Unknown")
     if recording.duration_ms:
@@ -71,7 +77,7 @@ def _fill_episode(element: Element, entry: AtomEntry) -> None:
 
 
 def _add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
-    SubElement(parent, name, attributes).text = xml_text(text)
+    SubElement(parent, name, attributes).text = sanitize_xml_text(text)
 
 
 def _format_date(time: int) -> str:

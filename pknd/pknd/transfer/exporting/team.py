@@ -17,9 +17,9 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.team_index import INDEX_NAME, TeamFile, read_index, write_index
-from pknd.formats.capture.fields.front_matter import REMARKS_MARK
-from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.exports.team_index import INDEX_NAME, TeamFile, decode_index, encode_index
+from pknd.formats.capture.fields.front_matter import REMARKS_SEPARATOR
+from pknd.formats.capture.notes.export_manifest import ExportedFields
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
@@ -82,7 +82,7 @@ class TeamExport:
         with suppress(OSError, CaptureError):
             if all(child.name.startswith(".") for child in path.iterdir()):
                 return folder
-            if read_index((path / INDEX_NAME).read_bytes(), "").team == team.id:
+            if decode_index((path / INDEX_NAME).read_bytes(), "").team == team.id:
                 return folder
         problem = f"{path} has other files than an export of {team.name}"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose a new folder")
@@ -108,11 +108,11 @@ class TeamExport:
     def _write_indexes(self, folder: ExportFolder, layouts: Sequence[TeamLayout]) -> None:
         for layout in layouts:
             files = {
-                INDEX_NAME: write_index(layout.index),
+                INDEX_NAME: encode_index(layout.index),
                 layout.index.contents: layout.table_of_contents.encode(),
             }
             for name, data in files.items():
-                fields = NotedFields(name, "file", PRIVATE)
+                fields = ExportedFields(name, "file", PRIVATE)
                 folder.write(layout.prefix + name, None, data, time=self._env.now(), fields=fields)
 
     def _write_item(
@@ -176,8 +176,8 @@ class TeamExport:
             for comment in file.comments
         ]
         remarks += ["## Other versions", version_warning] * bool(version_warning)
-        if remarks or REMARKS_MARK in text:
-            text += REMARKS_MARK + "".join(f"\n{part}\n" for part in remarks)
+        if remarks or REMARKS_SEPARATOR in text:
+            text += REMARKS_SEPARATOR + "".join(f"\n{part}\n" for part in remarks)
         return (fields + text).encode("utf-8", "replace")
 
 

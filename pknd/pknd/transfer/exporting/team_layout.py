@@ -23,8 +23,8 @@ from pknd.formats.capture.exports.team_index import (
     TeamFolder,
     TeamIndex,
 )
-from pknd.formats.capture.notes.export_notes import NotedFields
-from pknd.formats.capture.sites.source_page import literal
+from pknd.formats.capture.notes.export_manifest import ExportedFields
+from pknd.formats.capture.sites.source_page import escape_markdown
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.remarks.views import describe_comments
@@ -71,7 +71,7 @@ class TeamLayout:
         # By id, so that namesakes keep their numbers when one is edited.
         for version in sorted(selected, key=lambda version: version.record.item_id):
             self._add_item(version, allocator)
-        self.table_of_contents = f"# {literal(team.name)}\n\n" + "".join(self._build_outline(TOP, ""))
+        self.table_of_contents = f"# {escape_markdown(team.name)}\n\n" + "".join(self._build_outline(TOP, ""))
         self.index = TeamIndex(
             team.id,
             team.name,
@@ -98,7 +98,7 @@ class TeamLayout:
         self.items[exported.item] = exported
         self.files[exported.item] = TeamFile(
             item,
-            NotedFields(
+            ExportedFields(
                 exported.title,
                 record.kind,
                 EXPORTED_AUDIENCE,
@@ -170,10 +170,10 @@ class TeamLayout:
 
     def _format_outline_line(self, indent: str, label: str, item: Cid | None) -> str:
         if item is None or item not in self.items:
-            return f"{indent}- {literal(label)}\n"
+            return f"{indent}- {escape_markdown(label)}\n"
         return (
             f"{indent}- "
-            f"[{literal(label)}]({relative_url(self.items[item].path, self.prefix + _TOC_FILE_NAME)})\n"
+            f"[{escape_markdown(label)}]({relative_url(self.items[item].path, self.prefix + _TOC_FILE_NAME)})\n"
         )
 
 

@@ -20,13 +20,13 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
 from pknd.base.sizes import rounded_size
-from pknd.formats.capture.files.media_types import PLAIN_BYTES
+from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ItemKind, ParsedContent
 from pknd.formats.capture.syntax.transcripts import read_transcript
-from pknd.formats.http_client.client import HttpClient, Limits
+from pknd.formats.http_client.client import FetchLimits, HttpClient
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.urls import web_address
+from pknd.formats.http_client.urls import parse_web_address
 from pknd.library.links.companion_files import downloads_of, is_transcript
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
 from pknd.library.references import find_item
@@ -42,9 +42,9 @@ from pknd.storage.store.sources.feeds import (
 )
 from pknd.transfer.feeds.partial_files import PartialFile
 
-_ENCLOSURE_LIMITS = Limits(most_bytes=4 * 1024**3, seconds=3600)
+_ENCLOSURE_LIMITS = FetchLimits(max_bytes=4 * 1024**3, seconds=3600)
 """Enough for some hours of film."""
-_TRANSCRIPT_LIMITS = Limits(most_bytes=ANALYSED_TEXT_BYTES)
+_TRANSCRIPT_LIMITS = FetchLimits(max_bytes=MAX_ANALYSED_BYTES)
 _MAX_TRIES = 4
 """Connections for one request. A further one follows only if the last has brought more of the file."""
 _PROGRESS_INTERVAL_S = 0.25
@@ -120,7 +120,7 @@ class EnclosureDownloader:
         return Download(cid_text(record.item_id), plan.title, payload.size if payload else 0, tuple(warnings))
 
     async def _fetch_enclosure(self, plan: _DownloadPlan, enclosure: StoredEnclosure) -> Record:
-        url = web_address(enclosure.url)
+        url = parse_web_address(enclosure.url)
         suffix = "".join(filter(str.isalnum, PurePosixPath(url.path).suffix))[:_MAX_SUFFIX_CHARS]
         path = self._folder / digest_of(enclosure.url).hex() / f"enclosure.{suffix or 'bin'}"
         self._partial_file = file = await asyncio.to_thread(
@@ -136,9 +136,9 @@ class EnclosureDownloader:
                 if file.received and media_type != "text/html"
                 else None
             )
-            if parsed and parsed.media_type == PLAIN_BYTES:
+            if parsed and parsed.media_type == OCTET_STREAM:
                 declared_types = filter(_PLAYABLE_TYPE.fullmatch, (media_type, enclosure.media_type))
-                parsed = replace(parsed, media_type=next(declared_types, PLAIN_BYTES))
+                parsed = replace(parsed, media_type=next(declared_types, OCTET_STREAM))
             if parsed is None or _is_wrong_type(parsed.media_type, enclosure):
                 problem = f"{url.host} did not send the recording"
                 raise DomainError(ErrorCode.NOT_CAPTURED, problem, "open its link in a browser")
@@ -185,7 +185,7 @@ class EnclosureDownloader:
                 name = "transcript.vtt" if text.lstrip().startswith("WEBVTT") else "transcript.srt"
                 return await self._publish(plan, parsed, title, name)
             problem = DomainError(
-                ErrorCode.NOT_CAPTURED, f"{web_address(url).host} did not send a transcript"
+                ErrorCode.NOT_CAPTURED, f"{parse_web_address(url).host} did not send a transcript"
             )
         raise problem
 
@@ -198,12 +198,12 @@ class EnclosureDownloader:
 
 def _is_wrong_type(media_type: str, enclosure: StoredEnclosure) -> bool:
     """Tell whether something else came in place of a recording, such as a server's error in JSON."""
-    is_not_media = media_type.startswith("text/") or media_type.endswith(("json", "xml", PLAIN_BYTES))
+    is_not_media = media_type.startswith("text/") or media_type.endswith(("json", "xml", OCTET_STREAM))
     return is_not_media and _PLAYABLE_TYPE.fullmatch(enclosure.media_type) is not None
 
 
 def _file_name(enclosure: StoredEnclosure) -> str:
-    return web_address(enclosure.url).name[-100:] or "enclosure"
+    return parse_web_address(enclosure.url).name[-100:] or "enclosure"
 
 
 def _plan_download(
@@ -220,7 +220,9 @@ def _plan_download(
     feed_info, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
     feed = None if feed_info is None else feed_by_number(db, feed_info[0])
     # A feed of the internet must not send the daemon into the user's network.
-    place = Place.INTERNET if feed is None else place_of_host(web_address(feed.url).host or "", intranet)
+    place = (
+        Place.INTERNET if feed is None else place_of_host(parse_web_address(feed.url).host or "", intranet)
+    )
     enclosure, existing_download = None if request.transcript else enclosures[number - 1], None
     if enclosure is not None:
         # The feed may have changed the entry's title since.

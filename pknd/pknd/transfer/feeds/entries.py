@@ -15,9 +15,9 @@ from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
-from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.formats.capture.syntax.html_markdown import link_target, literal
-from pknd.formats.capture.syntax.marks import plain_inline
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.formats.capture.syntax.html_markdown import escape_markdown, link_target
+from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
@@ -89,7 +89,7 @@ def plan_entries(
     to_write: list[PlannedEntry] = []
     duplicates: list[StoredEntry] = []
     enclosures = []
-    title = clipped(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
+    title = truncate_utf8(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
     listed = assign_keys(
         db,
         list_distinct_entries(facts, lambda entry: parse_entry_content(entry, feed, facts)),
@@ -235,7 +235,7 @@ def _is_untouched(db: sqlite3.Connection, previous: StoredEntry) -> bool:
 def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:
     """Capture an entry as a bookmark with its text, its author and where its recordings are."""
     source = feed.title or facts.title
-    byline = ", ".join(literal(part) for part in (entry.author, source) if part)
+    byline = ", ".join(escape_markdown(part) for part in (entry.author, source) if part)
     enclosures = "\n".join(
         f"- [{_enclosure_label(enclosure)}]({link_target(enclosure.url)})" for enclosure in entry.enclosures
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from xml.sax.saxutils import quoteattr
 
-from pknd.formats.xml_text import xml_text
+from pknd.formats.xml_text import sanitize_xml_text
 from pknd.storage.store.sources.feeds import StoredFeed
 
 
@@ -33,4 +33,4 @@ def render_opml(feeds: Iterable[StoredFeed]) -> str:
 
 def _quote_attribute(text: str) -> str:
     """Quote a value without the control characters that XML cannot have."""
-    return quoteattr(xml_text(text, ""))
+    return quoteattr(sanitize_xml_text(text, ""))

@@ -16,9 +16,9 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.places import Place, place_of_host
-from pknd.formats.http_client.client import Answer, HttpClient, Limits, Validators
+from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.urls import web_address, with_login
+from pknd.formats.http_client.urls import parse_web_address, with_login
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.publishing.publisher import Publisher
@@ -44,7 +44,7 @@ from pknd.transfer.feeds.schedule import (
     schedule_after_success,
 )
 
-FEED_LIMITS = Limits(most_bytes=32 * 1024 * 1024, seconds=60)
+FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
 """A daily podcast lists thousands of episodes."""
 _MAX_PARALLEL_HOSTS = 4
 _DUE_CHECK_INTERVAL_S = 60.0
@@ -160,8 +160,8 @@ class FeedRefresher:
         # The target of a temporary redirect may work only for minutes.
         return _with_validators(StoredFeed(0, response.moved_to or url, problem=notice), response), facts
 
-    async def _fetch_new_address(self, url: str, found_in: Place) -> tuple[Answer, FeedFacts | None]:
-        web_address(url)
+    async def _fetch_new_address(self, url: str, found_in: Place) -> tuple[FetchResult, FeedFacts | None]:
+        parse_web_address(url)
         async with self._host_locks[_host(url)]:
             try:
                 return await self._fetch_feed(StoredFeed(0, url), found_in)
@@ -260,21 +260,21 @@ class FeedRefresher:
         )
 
     async def _follow_move(
-        self, feed: StoredFeed, response: Answer, facts: FeedFacts
-    ) -> tuple[Answer, FeedFacts, str | None]:
+        self, feed: StoredFeed, response: FetchResult, facts: FeedFacts
+    ) -> tuple[FetchResult, FeedFacts, str | None]:
         """Follow `itunes:new_facts-feed-url` if the show goes on there, or else return a notice for the
         user.
         """
         own_urls = {_without_secrets(feed.url), _without_secrets(response.address)}
         try:
-            announced_url = web_address(facts.moved_to)
+            announced_url = parse_web_address(facts.moved_to)
         except FetchError:
             return response, facts, None
         # Many feeds name themselves.
         if _without_secrets(url := str(with_login(announced_url, feed.url))) in own_urls:
             return response, facts, None
 
-        def refuse_move(reason: str) -> tuple[Answer, FeedFacts, str]:
+        def refuse_move(reason: str) -> tuple[FetchResult, FeedFacts, str]:
             advice = f"add {announced_url.with_user(None)} if the show goes on there"
             return response, facts, f"the feed names a new address that {reason}; {advice}"
 
@@ -296,7 +296,7 @@ class FeedRefresher:
             return refuse_move(_MISSING_LOGIN_REASON)
         return replace(new_response, moved_to=new_response.moved_to or url), new_facts, None
 
-    async def _fetch_feed(self, feed: StoredFeed, found_in: Place) -> tuple[Answer, FeedFacts | None]:
+    async def _fetch_feed(self, feed: StoredFeed, found_in: Place) -> tuple[FetchResult, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
         response = await self._client.fetch(
             feed.url,
@@ -308,7 +308,7 @@ class FeedRefresher:
         if response.data is None:
             return response, None
         facts = await asyncio.to_thread(
-            self._reader.feed, response.data, response.address, response.media_type, response.charset
+            self._reader.read_feed, response.data, response.address, response.media_type, response.charset
         )
         return response, facts
 
@@ -326,18 +326,18 @@ def _pause_host(db: sqlite3.Connection, host: str, until: int) -> None:
             put_feed(db, replace(feed, not_before=until))
 
 
-def _with_validators(feed: StoredFeed, response: Answer) -> StoredFeed:
+def _with_validators(feed: StoredFeed, response: FetchResult) -> StoredFeed:
     return replace(feed, etag=response.validators.etag, modified=response.validators.last_modified)
 
 
 def _without_secrets(url: str) -> str:
     """A subscriber's feed may name itself without the password or token."""
-    return str(web_address(url).with_user(None).with_query(None))
+    return str(parse_web_address(url).with_user(None).with_query(None))
 
 
 def _loses_access(old: str, new: str) -> bool:
     """Tell whether a new address lacks a password or a token of the query, whatever episodes it lists."""
-    before, after = web_address(old), web_address(new)
+    before, after = parse_web_address(old), parse_web_address(new)
     values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (before.user, before.password, *values)
     new_parts = (after.user, after.password, *chain(*after.query.items()), *after.parts)

@@ -12,7 +12,7 @@ from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.editing.copies import load_content
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
@@ -70,5 +70,5 @@ def _draft_unchanged_version(
     draft = draft_next_version(
         state, record, parsed, find_replaced_ids(db, set(state.heads)), has_new_text=False
     )
-    draft = draft.with_fields(feed=clipped(feed_title(db, record) or "", limits.NAME_BYTES) or None)
+    draft = draft.with_fields(feed=truncate_utf8(feed_title(db, record) or "", limits.NAME_BYTES) or None)
     return replace(draft, feed_entry=read_feed_entry(record), preconditions=(same_heads(state),))

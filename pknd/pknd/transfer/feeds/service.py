@@ -34,9 +34,9 @@ from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
 from pknd.finding.news.service import NewsFeed
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.http_client.urls import web_address
+from pknd.formats.http_client.urls import parse_web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.deleting.service import DeletionService
@@ -266,7 +266,7 @@ class FeedService:
         usable, refused = [], []
         for listed_feed in listed_feeds:
             try:
-                web_address(listed_feed.url)
+                parse_web_address(listed_feed.url)
             except DomainError:
                 refused.append(listed_feed.url)
             else:
@@ -300,16 +300,18 @@ class FeedService:
     def _read_opml(self, path: Path) -> list[ListedFeed]:
         try:
             with open_regular(path) as file:
-                data = file.read(FEED_LIMITS.most_bytes + 1)
+                data = file.read(FEED_LIMITS.max_bytes + 1)
         except OSError as error:
             raise DomainError(
-                ErrorCode.NOT_CAPTURED, f"{shown(path)} cannot be read: {error.strerror}", "check the path"
+                ErrorCode.NOT_CAPTURED,
+                f"{format_path(path)} cannot be read: {error.strerror}",
+                "check the path",
             ) from error
-        listed_feeds = self._reader.feeds_in(data) if len(data) <= FEED_LIMITS.most_bytes else None
+        listed_feeds = self._reader.read_opml(data) if len(data) <= FEED_LIMITS.max_bytes else None
         if not listed_feeds:
             raise DomainError(
                 ErrorCode.NOT_CAPTURED,
-                f"{shown(path)} has no feeds in it",
+                f"{format_path(path)} has no feeds in it",
                 "give an OPML file, as readers of feeds export it",
             )
         return listed_feeds

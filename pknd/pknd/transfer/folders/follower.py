@@ -32,8 +32,8 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
 from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
-from pknd.formats.capture.files.folder import FoundFile, waiting_file
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.folder import FoundFile, unreadable_file
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
@@ -131,7 +131,7 @@ class FolderFollower:
     def failed_files(self) -> list[FailedFile]:
         """Files that could not be imported."""
         return [describe_failure(file.path, file.problem) for file in self.skipped_files if file.cause] + [
-            FailedFile(shown(Path(path)), error)
+            FailedFile(format_path(Path(path)), error)
             for path, (_, _, error) in self._failed.items()
             if not NoticeCode.ERASED_WORDS.matches(error)
         ]
@@ -148,7 +148,8 @@ class FolderFollower:
             self._kept_back_files.pop(path, None)
             self._wakeup.set()
         files = [
-            FileNote(shown(Path(path)), file.reason) for path, file in sorted(self._kept_back_files.items())
+            FileNote(format_path(Path(path)), file.reason)
+            for path, file in sorted(self._kept_back_files.items())
         ]
         return files + waiting_folders(self.skipped_files)
 
@@ -156,9 +157,9 @@ class FolderFollower:
         """Publish the waiting files and folders with these names, as `list_kept_back` has them."""
         waiting = [
             *map(Path, self._kept_back_files),
-            *(file.path for file in self.skipped_files if file.waits),
+            *(file.path for file in self.skipped_files if file.is_kept_back),
         ]
-        allowed = [path for path in waiting if shown(path) in names]
+        allowed = [path for path in waiting if format_path(path) in names]
         scan_result = await run_in_own_thread(
             partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=allowed)
         )
@@ -194,11 +195,11 @@ class FolderFollower:
     async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
         """Take over the files of an import that wait for a yes. `stamps` has the states that it read."""
         reasons = {file.path: file.note for file in summary.kept_back}
-        paths = [path for path in stamps if shown(Path(path)) in reasons] if reasons else []
+        paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
 
         def read(db: sqlite3.Connection) -> dict[str, _KeptBackFile]:
             return {
-                path: _KeptBackFile(stamps[path], reasons[shown(Path(path))], source_at(db, Path(path)))
+                path: _KeptBackFile(stamps[path], reasons[format_path(Path(path))], source_at(db, Path(path)))
                 for path in paths
             }
 
@@ -210,13 +211,13 @@ class FolderFollower:
     def _kept_back_as_found(self) -> list[FoundFile]:
         root = self.folder.path
         return [
-            FoundFile(Path(path), root, ignored=file.reason, waits=True)
+            FoundFile(Path(path), root, skip_reason=file.reason, is_kept_back=True)
             for path, file in self._kept_back_files.items()
         ]
 
     async def run(self) -> None:
         """Follow the folder."""
-        name = f"ignored files of {shown(self.folder.path)}"
+        name = f"ignored files of {format_path(self.folder.path)}"
         recorder_task = asyncio.ensure_future(kept_up(name, self._left_out_recorder.run))
         try:
             await self._follow()
@@ -344,7 +345,7 @@ class FolderFollower:
         self._kept_back_files = {
             path: file for path, file in self._kept_back_files.items() if path in scan_result.changed
         }
-        self.newly_ignored.update(file.path for file in scan_result.skipped_files if file.corrected)
+        self.newly_ignored.update(file.path for file in scan_result.skipped_files if file.is_newly_skipped)
         waiting = self._debouncer.waiting_files
         changed = {path: waiting.get(path) for path in scan_result.changed if self._should_import(path, now)}
         has_new_files = any(path not in self._debouncer for path in changed)
@@ -363,7 +364,7 @@ class FolderFollower:
         )
         for file, cause in self.missing.unreadable.items():
             self._debouncer.discard(str(file))
-            self.skipped_files.append(waiting_file(file, scan_result.changed.pop(str(file)).root, cause))
+            self.skipped_files.append(unreadable_file(file, scan_result.changed.pop(str(file)).root, cause))
         stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
         await self._left_out_recorder.record_kept_back_copies(stamps)
         moves = partial(self._moves.update, stamps=stamps, renamed=self.missing.renamed)
@@ -428,7 +429,7 @@ class FolderFollower:
         failed: dict[str, str] = {}
         if selection.files:
             for file in selection.files:
-                self.file_notes.pop(shown(file.path), None)
+                self.file_notes.pop(format_path(file.path), None)
             request = ImportRequest(
                 (str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages
             )
@@ -436,7 +437,7 @@ class FolderFollower:
                 summary = await self._import(request, selection)
             except DomainError as error:
                 log.event("folder.not_imported", LogLevel.WARNING, path=self.folder.path, error=error)
-                failed = dict.fromkeys((shown(Path(path)) for path in paths), error.line())
+                failed = dict.fromkeys((format_path(Path(path)) for path in paths), error.line())
             else:
                 failed = {file.path: file.error for file in summary.failed}
                 # Such a file is tried again, so its note is back after a restart.
@@ -454,7 +455,7 @@ class FolderFollower:
         )
         for path in handled:
             self._debouncer.discard(path)
-            if (error_text := failed.get(shown(Path(path)))) is not None:
+            if (error_text := failed.get(format_path(Path(path)))) is not None:
                 self._failed[path] = stamps[path], now, error_text
                 continue
             self._failed.pop(path, None)
@@ -488,7 +489,7 @@ class FolderFollower:
         """Tell of published files that are empty now: a volume or a program may have failed."""
         for path in paths:
             if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
-                self.file_notes[shown(Path(path))] = (
+                self.file_notes[format_path(Path(path))] = (
                     "it is empty now, and its published version stays as it was"
                 )
 

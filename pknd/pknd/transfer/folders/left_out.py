@@ -10,7 +10,7 @@ from math import inf
 
 from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
-from pknd.formats.capture.files.folder import FoundFile, Memory
+from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.kept_back import (
     Extent,
@@ -64,7 +64,9 @@ class LeftOutRecorder:
     async def record_skipped(self, skipped_files: Sequence[FoundFile], *, has_events: bool) -> None:
         """Remember what a scan has left out. This comes before anything of that scan is published."""
         await self._store_paths(await run_in_own_thread(partial(single_files_to_remember, skipped_files)))
-        folders = [file for file in skipped_files if file.memory in (Memory.FOLDER, Memory.TREE)]
+        folders = [
+            file for file in skipped_files if file.remember_as in (ExclusionScope.FOLDER, ExclusionScope.TREE)
+        ]
         is_watched = has_events and (self._watcher is not None or not self._watched_folders)
         is_due = folders != self._ignored_folders or not is_watched
         self._ignored_folders = folders

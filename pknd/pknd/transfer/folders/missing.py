@@ -13,9 +13,9 @@ from pathlib import Path
 from pkn_protocol.control.work import GoneFile
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.clutter import placeholders_of
+from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.files.unreadable import cause_of
+from pknd.formats.capture.files.unreadable import find_read_error
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import phrases
 from pknd.library.links.targets import aliases_of
@@ -143,7 +143,9 @@ def _detect_renames(
 def _is_in_cloud(path: bytes, present: Collection[bytes]) -> bool:
     """Tell whether a placeholder of a cloud folder stands for a file."""
     folder, slash, name = path.rpartition(os.fsencode(os.sep))
-    return any(folder + slash + os.fsencode(other) in present for other in placeholders_of(os.fsdecode(name)))
+    return any(
+        folder + slash + os.fsencode(other) in present for other in cloud_placeholder_names(os.fsdecode(name))
+    )
 
 
 def _match_renamed_files(
@@ -172,7 +174,7 @@ def _match_renamed_files(
             parsed = capture_file(path)
             source = find_source(db, snapshot_file(path, parsed, aliases_of(parsed)), set(renamed.values()))
         except (DomainError, OSError) as error:
-            if cause := cause_of(error, path):
+            if cause := find_read_error(error, path):
                 unreadable[path] = cause
             continue
         if source is not None and source.path in gone:

@@ -70,7 +70,7 @@ class FolderScan:
             return True
         stamp = self.stamps[entry.path] = _compute_stamp(entry.path, file_stat)
         return stamp in self.known_stamps and not (
-            self.rechecks_ignore_rules and rules.ignoring(entry.path, is_folder=False)
+            self.rechecks_ignore_rules and rules.excluding_file(entry.path, is_folder=False)
         )
 
 
@@ -100,8 +100,8 @@ def scan_folder(
         )
 
     result = FolderScan(known_stamps, rechecks_ignore_rules, kept_back_marks, may_enter)
-    for file in walk([folder.path], known=result):
-        if file.problem is None and file.ignored is None:
+    for file in walk([folder.path], known_files=result):
+        if file.problem is None and file.skip_reason is None:
             result.changed[str(file.path)] = file
         else:
             result.skipped_files.append(file)

@@ -28,8 +28,8 @@ from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Le
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
-from pknd.formats.capture.files.folder import mailbox_refusal
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.folder import mailbox_import_error
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.storage.config.file import ConfigFile
@@ -95,13 +95,13 @@ class FollowedFolderService:
     async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder and follow it from then on."""
         folder = await self._folder_from_request(request)
-        if refusal := await run_in_own_thread(partial(mailbox_refusal, folder.path)):
+        if refusal := await run_in_own_thread(partial(mailbox_import_error, folder.path)):
             raise refusal
         scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, folder, frozenset()))
         if scan_result is None:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
-                f"{shown(folder.path)} is not a folder that can be read",
+                f"{format_path(folder.path)} is not a folder that can be read",
                 "check the path",
             )
         summary = None
@@ -130,7 +130,7 @@ class FollowedFolderService:
         stamps = [
             scan_result.stamps[path]
             for path, file in scan_result.changed.items()
-            if shown(file.path) not in failed
+            if format_path(file.path) not in failed
         ]
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._stop_follower(folder.path)
@@ -152,19 +152,25 @@ class FollowedFolderService:
             "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
         )
         alerts = [
-            Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", remedy)
+            Alert(
+                "folder-denied", f"pkn is not allowed to read the followed folder {format_path(path)}", remedy
+            )
             for path, follower in self._followers.items()
             if NoticeCode.FOLDER_DENIED.matches(follower.state_note)
         ]
         listing = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
             if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.state_note):
-                text = f"the followed folder {shown(path)} is missing or empty, so no changes come from it"
+                text = (
+                    f"the followed folder {format_path(path)} is missing or empty, so no changes come from it"
+                )
                 step = Notice("bring it back, or stop following it", NextStep(Step.LIST_FOLDERS))
                 fault, hint = (step, "") if follower.is_moved else ("", step)
                 alerts.append(Alert("folder-away", text, fault, hint, follower.away_since))
             if cause := next((file.cause for file in follower.skipped_files if file.cause), None):
-                text = f"a followed folder waits for {shown(cause.filename or path)}, which cannot be read"
+                text = (
+                    f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
+                )
                 alerts.append(Alert("folder-unread", text, listing))
             if kept := await follower.list_kept_back():
                 more = f" and {len(kept) - 1} more" if len(kept) > 1 else ""
@@ -176,7 +182,7 @@ class FollowedFolderService:
                 text = f"a followed folder waits for the merge conflict in {conflicted[0]}"
                 alerts.append(Alert("folder-conflict", text, listing))
             if await self._find_unreported_items(follower):
-                text = f"some files in {shown(path)} are left out now, but were shared earlier"
+                text = f"some files in {format_path(path)} are left out now, but were shared earlier"
                 alerts.append(Alert("folder-left-out", text, listing))
         return alerts
 
@@ -190,7 +196,7 @@ class FollowedFolderService:
         """Describe each folder with the files that it would publish now."""
         entries = []
         for follower in list(self._followers.values()):
-            path = shown(follower.folder.path)
+            path = format_path(follower.folder.path)
             audience = audience_label(
                 self._importer.people, follower.folder.audience or follower.folder.default_audience
             )
@@ -220,7 +226,7 @@ class FollowedFolderService:
             if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"{shown(other)} is followed, and one folder is inside the other",
+                    f"{format_path(other)} is followed, and one folder is inside the other",
                     NextStep(Step.UNFOLLOW, {"folder": str(other)}),
                 )
         if path not in self._followers and len(self._followers) >= MAX_FOLDERS:
@@ -254,14 +260,16 @@ class FollowedFolderService:
         )
         if followed_path is None:
             raise DomainError(
-                ErrorCode.NO_SUCH_FOLDER, f"{shown(Path(path))} is not followed", NextStep(Step.LIST_FOLDERS)
+                ErrorCode.NO_SUCH_FOLDER,
+                f"{format_path(Path(path))} is not followed",
+                NextStep(Step.LIST_FOLDERS),
             )
         return self._followers[followed_path]
 
     def _start_follower(self, follower: FolderFollower) -> None:
         folder = follower.folder
         self._followers[folder.path] = follower
-        work = kept_up(f"folder {shown(folder.path)}", follower.run)
+        work = kept_up(f"folder {format_path(folder.path)}", follower.run)
         self._tasks[folder.path] = asyncio.ensure_future(work)
 
     async def _stop_follower(self, path: Path) -> None:
@@ -303,7 +311,7 @@ class FollowedFolderService:
         notes = [FileNote(path, note) for path, note in follower.file_notes.items()]
         file_count, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
-            shown(folder.path),
+            format_path(folder.path),
             audience_label(people, folder.audience or folder.default_audience),
             folder.quiet_seconds,
             follower.state,

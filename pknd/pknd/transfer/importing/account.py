@@ -62,6 +62,6 @@ def build_import_report(
         link_counts[False, False],
         link_counts[True, True],
         link_counts[True, False],
-        scan.converted.all_omissions().listed(),
+        scan.converted.all_omissions().build_report(),
         len(plans) - page_count,
     )

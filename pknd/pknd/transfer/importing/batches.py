@@ -21,7 +21,7 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
@@ -108,7 +108,7 @@ class BatchWriter:
                 signed_drafts = await asyncio.to_thread(self._sign_batch, drafted)
                 if store_task is not None:
                     await store_task
-                    yield Progress(len(progress.stored), len(plans), shown(plans[batch[0]].file.path))
+                    yield Progress(len(progress.stored), len(plans), format_path(plans[batch[0]].file.path))
                 if self._import_id is None and any(
                     signed.draft.item is None for signed in signed_drafts.values()
                 ):
@@ -224,7 +224,7 @@ class BatchWriter:
                 draft.parsed.missing_text,
                 *(() if draft.audience == PRIVATE else new_warnings),
             )
-            progress.notes += [FileNote(shown(path), message) for message in notices if message]
+            progress.notes += [FileNote(format_path(path), message) for message in notices if message]
         self._publisher.check_room(list(signed_drafts.values()))
         return signed_drafts
 
@@ -269,7 +269,7 @@ class BatchWriter:
             )
             for number in forked:
                 if message := await merge_with_edits(self._env, self._publisher, updates[number].id):
-                    self.progress.notes.append(FileNote(shown(self._plans[number].file.path), message))
+                    self.progress.notes.append(FileNote(format_path(self._plans[number].file.path), message))
 
 
 def _volume_full_error(error: DomainError) -> DomainError:

@@ -19,23 +19,23 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over
-from pknd.formats.capture.exports.conversion import key_of
-from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
+from pknd.formats.capture.exports.archive_privacy import is_kept_private, make_private_if_archive
+from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.fields.audience import PRIVATE
-from pknd.formats.capture.files.reading import capture_file, file_name, shown
+from pknd.formats.capture.files.reading import capture_file, format_path, utf8_file_name
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.lost_words import lost_words_warning
-from pknd.formats.media.facts import cover_warnings
+from pknd.formats.media.facts import covered_picture_warnings
 from pknd.formats.media.pages.converter import (
-    PICTURE_CURE,
+    LOST_PICTURE_ADVICE,
     ConvertedPage,
     PageConverter,
+    detect_syntax,
     page_name,
-    syntax_of,
 )
-from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
+from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -64,7 +64,7 @@ _LOST_PICTURES = OmissionKind(
     "picture that a page cannot show",
     "pictures that a page cannot show",
     "left in the attached original, as are all charts and EMF drawings",
-    PICTURE_CURE,
+    LOST_PICTURE_ADVICE,
 )
 
 
@@ -96,16 +96,16 @@ class PageConversions:
         self, files: Sequence[Path], named_paths: Container[Path], omissions: Omissions
     ) -> list[Path]:
         """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
-        data_dir_of, access_rules, remaining = cache(data_folder), cache(Access), []
+        data_dir_of, access_rules, remaining = cache(find_data_folder), cache(AccessControlList), []
         for path in files:
             with self.deferring_read_error(path):
                 data_dir = data_dir_of(path.parent)
-                if data_dir and is_machinery(path, data_dir) and path not in named_paths:
+                if data_dir and is_internal_file(path, data_dir) and path not in named_paths:
                     omissions.add(_WIKI_INTERNALS)
                     continue
                 if data_dir and access_rules(data_dir).is_restricted(path):
                     self._restricted.add(path)
-                    omissions.add(_RESTRICTED, file_name(path))
+                    omissions.add(_RESTRICTED, utf8_file_name(path))
             remaining.append(path)
         return remaining
 
@@ -125,7 +125,11 @@ class PageConversions:
             for path in files:
                 with self.deferring_read_error(path):
                     was_page = is_converted(db, path)
-                    if (wants_pages or was_page) and path not in self._pages and (syntax := syntax_of(path)):
+                    if (
+                        (wants_pages or was_page)
+                        and path not in self._pages
+                        and (syntax := detect_syntax(path))
+                    ):
                         selected.append((path, syntax, was_page))
             return selected
 
@@ -138,38 +142,38 @@ class PageConversions:
             # The thread writes into the folder until it ends.
             await over(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
-            yield Progress(done, len(jobs), shown(path))
+            yield Progress(done, len(jobs), format_path(path))
 
     def _convert_file(
         self, converter: PageConverter, path: Path, syntax: str, omissions: Omissions, *, was_page: bool
     ) -> None:
         try:
-            original = with_archive_private(capture_file(path), path)
+            original = make_private_if_archive(capture_file(path), path)
             if is_kept_private(original):
                 return
-            page = converter.page(path, syntax, original)
+            page = converter.convert(path, syntax, original)
             self._add_attachments(path, page)
         except (DomainError, OSError) as error:
             if was_page or isinstance(error, OSError) or error.code == UNREADABLE:
                 # Its source must not take the place of the page.
                 self._pages[path] = error
             elif isinstance(error, NoPandoc):
-                outcome = f"imported as source text, because {error.needed} is not installed"
+                outcome = f"imported as source text, because {error.required_version} is not installed"
                 advice = "install it from https://pandoc.org, and import again"
                 omissions.add(
                     OmissionKind("file of wiki markup", "files of wiki markup", outcome, advice), path.name
                 )
             else:
-                self._warnings[path] = "it" + error.message.removeprefix(shown(path))
+                self._warnings[path] = "it" + error.message.removeprefix(format_path(path))
             return
         self._pages[path] = page.parsed
-        for warning in cover_warnings(page.losses.covered):
+        for warning in covered_picture_warnings(page.losses.covered_pictures):
             self.shape_warnings[path] = warning
-        self.lost_pictures[path] = page.losses.pictures
-        omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
+        self.lost_pictures[path] = page.losses.picture_count
+        omissions.add(_LOST_PICTURES, utf8_file_name(path), page.losses.picture_count)
         if page.losses.words:
             self._warnings[path] = lost_words_warning(page.losses.words)
-            omissions.add_lost_words(file_name(path), page.losses.words)
+            omissions.add_lost_words(utf8_file_name(path), page.losses.words)
         for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 
@@ -192,7 +196,7 @@ class PageConversions:
             return path
         file, stored_path = self._attachments[path]
         # A changed original has another name in its page, and is the same item.
-        return _ATTACHMENTS_ROOT / key_of(str(file.parent)) / stored_path.name
+        return _ATTACHMENTS_ROOT / make_import_key(str(file.parent)) / stored_path.name
 
     def path_on_disk(self, path: Path) -> Path:
         """Return where a file's bytes are. Pictures and originals do not lie at their names."""
@@ -208,8 +212,8 @@ class PageConversions:
     def item_name(self, path: Path) -> str:
         """Return the name of a file's item."""
         if path in self._attachments and (attachment := self._attachments[path])[0] == attachment[1]:
-            return file_name(attachment[0])
-        return page_name(path) if path in self._pages else file_name(path)
+            return utf8_file_name(attachment[0])
+        return page_name(path) if path in self._pages else utf8_file_name(path)
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a file, or what it has become. Blocking."""

@@ -27,19 +27,19 @@ from pkn_protocol.control.work import (
     Progress,
 )
 from pkn_protocol.values import dataclass, value_class
-from pknd.formats.capture.exports.conversion import ConversionOutput
-from pknd.formats.capture.exports.layouts import ExportFolders, Found
-from pknd.formats.capture.exports.signs import Format
-from pknd.formats.capture.exports.unread import (
+from pknd.formats.capture.exports.archive_privacy import (
     is_archive_or_export,
-    kept_private,
-    part_of_export,
-    unpacked_omission,
-    with_archive_private,
+    make_private_if_archive,
+    mark_export_part_private,
+    mark_private,
+    private_export_omission,
 )
-from pknd.formats.capture.fields.audience import PRIVATE, readers_of
-from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.notes.stated_fields import narrowed
+from pknd.formats.capture.exports.conversion import ConversionOutput
+from pknd.formats.capture.exports.layouts import DetectedExport, ExportFolders
+from pknd.formats.capture.exports.signs import ExportFormat
+from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.omissions import Omissions
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -57,13 +57,13 @@ class ConvertedExport:
     """Export that is imported from `file`, and was written out."""
 
     file: Path
-    format: Format
+    format: ExportFormat
     output: ConversionOutput
     is_unpacked: bool = False
 
     @property
     def stable_root(self) -> Path:
-        return EXPORTS_ROOT / self.format.place
+        return EXPORTS_ROOT / self.format.slug
 
 
 @dataclass(slots=True)
@@ -81,7 +81,7 @@ class ConvertedExports:
     export_folders: ExportFolders = field(default_factory=ExportFolders)
     unreadable_paths: dict[Path, OSError] = field(default_factory=dict)
     """Named files and folders that wait, because they may be exports."""
-    _private_parts: dict[Found, dict[Path, None]] = field(default_factory=dict)
+    _private_parts: dict[DetectedExport, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
     _display_paths: dict[Path, str] = field(default_factory=dict)
 
@@ -95,12 +95,12 @@ class ConvertedExports:
 
     def redirect_request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
-        folders = {shown(export.file): str(export.output.folder) for export in self.exports}
+        folders = {format_path(export.file): str(export.output.folder) for export in self.exports}
         paths = tuple(
             folders.get(path, path) for path in request.paths if Path(path) not in self.unreadable_paths
         )
         # A team's index lists its files, so none of them is clutter.
-        team_folders = (str(export.output.folder) for export in self.exports if export.output.team)
+        team_folders = (str(export.output.folder) for export in self.exports if export.output.team_index)
         return replace(request, paths=paths, also=(*request.also, *team_folders))
 
     def all_omissions(self) -> Omissions:
@@ -109,8 +109,8 @@ class ConvertedExports:
             omissions.update(converted.output.omissions)
         for export, files in self._private_parts.items():
             omissions.add(
-                unpacked_omission(export),
-                PurePath(self._display_path(f"{shown(Path(export.folder))}/-")).parent.name,
+                private_export_omission(export),
+                PurePath(self._display_path(f"{format_path(Path(export.folder))}/-")).parent.name,
                 len(files),
             )
         omissions.update(self.omissions)
@@ -141,11 +141,13 @@ class ConvertedExports:
 
     def needs_link(self, path: Path) -> bool:
         """Tell whether a file is an export's, and so only for the readers of pages that link it. Blocking."""
-        if (location := self._locate_in_export(path)) is not None and not location[0].format.is_folder:
+        if (location := self._locate_in_export(path)) is not None and not location[0].format.is_zipped_folder:
             # A wiki's reader writes only the files that its pages list.
             return not location[0].format.is_wiki and location[1] not in location[0].output.pages
-        export = self.export_folders.around(str(path))
-        return bool(export and export.layout.pages and not re.fullmatch(export.layout.pages, path.name))
+        export = self.export_folders.find_export(str(path))
+        return bool(
+            export and export.layout.page_pattern and not re.fullmatch(export.layout.page_pattern, path.name)
+        )
 
     def stable_path(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
@@ -153,13 +155,15 @@ class ConvertedExports:
         if location is None:
             stable_path = self.conversions.stable_path(path)
             if stable_path is not path:
-                self._display_paths[stable_path] = shown(path.with_name(self.conversions.item_name(path)))
+                self._display_paths[stable_path] = format_path(
+                    path.with_name(self.conversions.item_name(path))
+                )
             return stable_path
         export, inner_path = location
         stable_path = export.stable_root / (
             export.output.keys.get(inner_path, inner_path) + PurePath(inner_path).suffix.lower()
         )
-        self._display_paths[stable_path] = f"{shown(export.file)}/{inner_path}"
+        self._display_paths[stable_path] = f"{format_path(export.file)}/{inner_path}"
         return stable_path
 
     def capture(self, path: Path) -> ParsedContent:
@@ -169,14 +173,14 @@ class ConvertedExports:
         if not is_converted and (export := self._unconverted_export_of(path)) is not None:
             parts = self._private_parts.setdefault(export, {})
             parts[path] = None
-            parsed = part_of_export(parsed, export, is_told=next(iter(parts)) != path)
-        parsed = with_archive_private(parsed, self.conversions.path_on_disk(path))
+            parsed = mark_export_part_private(parsed, export, already_warned=next(iter(parts)) != path)
+        parsed = make_private_if_archive(parsed, self.conversions.path_on_disk(path))
         if location is None:
             return parsed
         if reason := location[0].output.private.get(location[1]):
             parsed = replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
-        if location[1] in location[0].output.unread and parsed.audience is None:
-            parsed = kept_private(parsed, "a data file in an archive of notes")
+        if location[1] in location[0].output.data_files and parsed.audience is None:
+            parsed = mark_private(parsed, "a data file in an archive of notes")
         if parsed.path is not None:
             parsed = replace(parsed, is_copied=True)
         if parsed.media_type != _MARKDOWN_TYPE or is_converted:
@@ -200,9 +204,9 @@ class ConvertedExports:
             skipped=self._rewrite_paths(step.skipped),
             notes=(
                 *(
-                    FileNote(shown(export.file), remark)
+                    FileNote(format_path(export.file), remark)
                     for export in self.exports
-                    for remark in export.output.remarks
+                    for remark in export.output.notices
                 ),
                 *self._rewrite_paths(step.notes),
             ),
@@ -219,7 +223,12 @@ class ConvertedExports:
                 *self._rewrite_paths(step.ignored),
             ),
             exports=tuple(
-                FoundExport(shown(export.file), export.format.name, export.format.entry, export.output.notes)
+                FoundExport(
+                    format_path(export.file),
+                    export.format.name,
+                    export.format.entry_noun,
+                    export.output.note_count,
+                )
                 for export in self.exports
             ),
         )
@@ -229,9 +238,9 @@ class ConvertedExports:
         for folder in self.folders:
             shutil.rmtree(folder, ignore_errors=True)
 
-    def _unconverted_export_of(self, path: Path) -> Found | None:
-        export = self.export_folders.around(str(path))
-        return None if export is None or export.layout.pages else export
+    def _unconverted_export_of(self, path: Path) -> DetectedExport | None:
+        export = self.export_folders.find_export(str(path))
+        return None if export is None or export.layout.page_pattern else export
 
     def _locate_in_export(self, path: Path) -> tuple[ConvertedExport, str] | None:
         text = str(path)
@@ -245,7 +254,7 @@ class ConvertedExports:
         if (display_path := self._display_paths.get(Path(path))) is not None:
             return display_path
         location = self._locate_in_export(Path(path))
-        return path if location is None else f"{shown(location[0].file)}/{location[1]}"
+        return path if location is None else f"{format_path(location[0].file)}/{location[1]}"
 
     def _rewrite_paths(self, lines: Sequence[_SummaryLine]) -> tuple[_SummaryLine, ...]:
         return tuple(replace(line, path=self._display_path(line.path)) for line in lines)
@@ -269,4 +278,4 @@ def _with_folder_tag(parsed: ParsedContent, folders: Sequence[str]) -> ParsedCon
     if tag is None:
         return parsed
     parsed = with_tag(parsed, tag)
-    return narrowed(parsed, readers_of((), (tag,))) if parsed.audience is None else parsed
+    return with_readers(parsed, determine_audience((), (tag,))) if parsed.audience is None else parsed

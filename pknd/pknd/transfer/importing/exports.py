@@ -13,12 +13,12 @@ from pathlib import Path
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.threads import over
 from pknd.formats.capture.exports.conversion import ConversionOutput
-from pknd.formats.capture.exports.formats import recognise
-from pknd.formats.capture.exports.layouts import ExportFolders, unpacked_at
-from pknd.formats.capture.exports.unpacked import entries_in
+from pknd.formats.capture.exports.formats import detect_export_format
+from pknd.formats.capture.exports.layouts import ExportFolders, find_unpacked_export
+from pknd.formats.capture.exports.unpacked import entries_by_name
 from pknd.formats.capture.exports.zips import is_visible
-from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.files.unreadable import unreadable
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.social.trust.own_circles import PRIVATE
@@ -79,10 +79,10 @@ class ExportConverter:
             try:
                 if (
                     path in converted.unreadable_paths
-                    or (export_format := await asyncio.to_thread(recognise, path)) is None
+                    or (export_format := await asyncio.to_thread(detect_export_format, path)) is None
                 ):
                     continue
-                unpacked = await asyncio.to_thread(unpacked_at, path)
+                unpacked = await asyncio.to_thread(find_unpacked_export, path)
             except OSError as error:
                 converted.unreadable_paths[path] = error
                 continue
@@ -91,25 +91,25 @@ class ExportConverter:
             )
             if (
                 unpacked
-                and unpacked.layout.pages
+                and unpacked.layout.page_pattern
                 and (earlier_files or await self._was_imported_as_files(path, request))
             ):
                 # Its pages are known by their paths. Unfolding would import each a second time.
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.make_temporary_folder, name)
-            former_addresses = await asyncio.to_thread(addresses.for_export, export_format.place)
+            former_addresses = await asyncio.to_thread(addresses.for_export, export_format.slug)
             output = ConversionOutput(
                 folder,
-                shown(path),
+                format_path(path),
                 self._check_room,
                 former_addresses=former_addresses,
-                is_taken=partial(_is_forced_in, request),
+                is_force_included=partial(_is_forced_in, request),
             )
             converted.exports.append(ConvertedExport(path, export_format, output, unpacked is not None))
             for file, audience in earlier_files.items():
                 if audience not in (None, PRIVATE):
-                    output.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
+                    output.omissions.add(_STILL_SHARED, format_path(file.relative_to(path)))
             entries = export_format.convert(path, output)
             # The generator holds lxml's parsers and trees, which corrupt the heap if they change threads.
             thread = ThreadPoolExecutor(1, "pkn-export")
@@ -119,11 +119,11 @@ class ExportConverter:
                     is_done = await loop.run_in_executor(
                         thread, _convert_one_step, entries, self._env.monotonic
                     )
-                    yield Progress(output.notes, None, shown(path))
+                    yield Progress(output.note_count, None, format_path(path))
             except OSError as error:
                 if error.filename and Path(error.filename).is_relative_to(path):
-                    raise unreadable(path, error) from error
-                problem = f"{shown(path)} cannot be unpacked: {error.strerror or error}"
+                    raise unreadable_error(path, error) from error
+                problem = f"{format_path(path)} cannot be unpacked: {error.strerror or error}"
                 raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
                 # This follows a step that still writes into the folder.
@@ -173,11 +173,13 @@ def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
 
     def is_complete_export(folder: Path) -> bool:
         try:
-            entries = [folder / name for name in entries_in(str(folder)) if is_visible(name)]
-            export = unpacked_at(folder) if len(entries) > 1 and named_paths.issuperset(entries) else None
+            entries = [folder / name for name in entries_by_name(str(folder)) if is_visible(name)]
+            export = (
+                find_unpacked_export(folder) if len(entries) > 1 and named_paths.issuperset(entries) else None
+            )
         except OSError:
             return False  # Each entry then waits, or stays private as a part of the export.
-        return export is not None and export.layout.format is not None and not export.layout.pages
+        return export is not None and export.layout.format is not None and not export.layout.page_pattern
 
     folders = set(filter(is_complete_export, {path.parent for path in paths})) if len(named_paths) > 1 else ()
     return [path.parent if path.parent in folders else path for path in paths]

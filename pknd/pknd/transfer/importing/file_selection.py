@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.control.work import FileNote, IgnoredFile, ImportRequest
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.folder import FoundFile, walk
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 
 
 @value_class
@@ -40,18 +40,22 @@ class SelectedFiles:
 def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
     """Walk the files and folders that a request names; blocking."""
     also = frozenset(map(Path, request.also))
-    return walk([Path(path) for path in request.paths], everything=request.everything, also=also)
+    return walk([Path(path) for path in request.paths], include_all=request.everything, included_paths=also)
 
 
 def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
     """List what was left out, as the summary of an import has it."""
     return tuple(
-        IgnoredFile(shown(file.path), file.ignored, file.secret, file.corrected)
+        IgnoredFile(format_path(file.path), file.skip_reason, file.is_secret, file.is_newly_skipped)
         for file in found_files
-        if file.ignored is not None and not file.waits
+        if file.skip_reason is not None and not file.is_kept_back
     )
 
 
 def waiting_folders(found_files: Iterable[FoundFile]) -> list[FileNote]:
     """List the folders that wait for a yes as a whole."""
-    return [FileNote(shown(folder.path), folder.ignored or "") for folder in found_files if folder.waits]
+    return [
+        FileNote(format_path(folder.path), folder.skip_reason or "")
+        for folder in found_files
+        if folder.is_kept_back
+    ]

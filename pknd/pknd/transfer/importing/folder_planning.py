@@ -24,7 +24,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import dataclass
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import widens_audience
@@ -134,9 +134,9 @@ class FolderPlanner:
             if shares_names and (declined_above := self._declined_folders(path) - self._named_roots):
                 message = (
                     "its folder names are not shared, because you declined that for "
-                    f"{shown(min(declined_above))}"
+                    f"{format_path(min(declined_above))}"
                 )
-                self._folder_plan.notes.append(FileNote(shown(path), message))
+                self._folder_plan.notes.append(FileNote(format_path(path), message))
             if root != path and shares_names is not None and (stored_root or not shares_names):
                 # The user's word on a part of an imported folder.
                 import_root = stored_root or ImportRoot(shares_names, audience, TOP)
@@ -226,7 +226,7 @@ class FolderPlanner:
     def _choose_destination(self, root: Path, groups: _PlanGroups) -> str | None:
         """Choose where an imported folder lies in the tree; None if its files get no paths."""
         export = self._exports.get(root)
-        if export is not None and export.format.entry == "bookmark":
+        if export is not None and export.format.entry_noun == "bookmark":
             return self._requested_folder
         root_path = root if export is None else export.file
         stored_root, shares_names = self._stored_root(root_path), self._request.folder_names
@@ -241,7 +241,7 @@ class FolderPlanner:
             and self._was_imported_flat(root, groups)
         ):
             if any(folder != root for folder, _ in groups):
-                self._folder_plan.awaiting_consent.append(shown(root_path))
+                self._folder_plan.awaiting_consent.append(format_path(root_path))
                 return None
             if self._requested_folder is None:
                 return None
@@ -319,7 +319,7 @@ class FolderPlanner:
                 folder_plan.paths[number] = path
                 file = self._scan.path(number)
                 if (owner := owners_by_name().get(file.name.casefold())) is not None:
-                    folder_plan.name_clashes.append(FileNote(shown(file), owner))
+                    folder_plan.name_clashes.append(FileNote(format_path(file), owner))
             elif not self._should_move(plan.source, path, subfolders, audience, root, flat_folder):
                 continue
             elif plan.is_same:
@@ -395,7 +395,7 @@ class FolderPlanner:
             longer = typed_path(f"{path}/{UNFIT.sub('-', name)}")
             if (problem := path_problem(longer)) is not None:
                 self._folder_plan.notes.append(
-                    FileNote(shown(folder), f'its files lie in "{path}": {problem}')
+                    FileNote(format_path(folder), f'its files lie in "{path}": {problem}')
                 )
                 break
             path = longer

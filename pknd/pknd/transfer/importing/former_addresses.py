@@ -9,7 +9,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import NamedTuple
 
-from pknd.formats.capture.sites.sources import names_in
+from pknd.formats.capture.sites.sources import list_folder_names
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.settings import FORMER_ADDRESSES
 
@@ -44,7 +44,7 @@ class FormerAddresses:
         """List the addresses of an imported folder. `stable_path` is the path by which it is known."""
         if not self._new_addresses and not self._known_wikis:
             return []
-        name_hashes = [_hash(name) for name in sorted(names_in(root))[:_MAX_NAMES]]
+        name_hashes = [_hash(name) for name in sorted(list_folder_names(root))[:_MAX_NAMES]]
         if self._new_addresses:
             wiki = _KnownWiki(
                 _hash(stable_path),

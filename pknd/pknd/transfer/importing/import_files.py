@@ -26,8 +26,8 @@ from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
-from pknd.formats.capture.files.folder import FoundFile, waiting_file
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.folder import FoundFile, unreadable_file
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS, canonical_path
@@ -112,7 +112,7 @@ class _ImportPlan:
         if plan.is_same:
             self.unchanged[number] = plan
         elif plan.is_erased and not again:
-            self.skipped.append(FileNote(shown(plan.file.path), ERASED_NOTICE))
+            self.skipped.append(FileNote(format_path(plan.file.path), ERASED_NOTICE))
         else:
             self.to_write[number] = plan
             if (left_item := plan.describe_old_item()) is not None:
@@ -123,11 +123,11 @@ class _ImportPlan:
         plans = (*self.to_write.values(), *self.unchanged.values())
         return (
             *(
-                FileNote(shown(plan.file.path), ERASED_NOTICE)
+                FileNote(format_path(plan.file.path), ERASED_NOTICE)
                 for plan in self.to_write.values()
                 if plan.is_erased
             ),
-            *(FileNote(shown(plan.file.path), plan.caution) for plan in plans if plan.caution),
+            *(FileNote(format_path(plan.file.path), plan.caution) for plan in plans if plan.caution),
         )
 
 
@@ -223,10 +223,10 @@ class Importer:
         found_files = await asyncio.to_thread(list, walked)
         if len(found_files) > MAX_FILES:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found_files)} files; at most {MAX_FILES} at once")
-        files = [file.path for file in found_files if file.problem is None and file.ignored is None]
-        left_out = [file for file in found_files if file.problem is not None or file.ignored is not None]
+        files = [file.path for file in found_files if file.problem is None and file.skip_reason is None]
+        left_out = [file for file in found_files if file.problem is not None or file.skip_reason is not None]
         left_out += [
-            waiting_file(path, path.parent, error) for path, error in converted.unreadable_paths.items()
+            unreadable_file(path, path.parent, error) for path, error in converted.unreadable_paths.items()
         ]
         del found_files
         roots = [Path(path) for path in request.paths]
@@ -282,7 +282,7 @@ class Importer:
             if not request.dry_run:
                 # Processes start while the other files are read.
                 await asyncio.to_thread(pool.scale_for, scan.new_chars * len(files) // (offset + len(chunk)))
-            yield Progress(offset + len(chunk), None, shown(chunk[-1]))
+            yield Progress(offset + len(chunk), None, format_path(chunk[-1]))
         kept_back_check, store = KeptBackCheck(scan, request, selection), self._env.store
         detect_moves = partial(
             scan.detect_moved_texts, files=store.files, known_moves=selection.moves if selection else {}
@@ -314,7 +314,7 @@ class Importer:
                     written.notes += await asyncio.to_thread(
                         _hidden_part_warnings, scan, number, self._publisher
                     )
-                    yield Progress(checked_count, len(import_plan.to_write), shown(plan.file.path))
+                    yield Progress(checked_count, len(import_plan.to_write), format_path(plan.file.path))
         if not request.dry_run:
             if kept_back_check.has_changes:
                 await store.write(partial(kept_back_check.save, now=self._env.now()))
@@ -483,12 +483,12 @@ class Importer:
             for scanned in scan.files.values():
                 if scanned.team_match and scanned.team_match.skip_reason:
                     import_plan.skipped.append(
-                        FileNote(shown(scanned.file.path), scanned.team_match.skip_reason)
+                        FileNote(format_path(scanned.file.path), scanned.team_match.skip_reason)
                     )
                 elif scanned.is_retracted or scanned.is_doubted:
                     reason = "it was deleted in pkn" if scanned.is_retracted else DOUBTED_REASON
                     reason = _WITHDRAWN_REASON if scanned.is_withdrawn else reason
-                    import_plan.skipped.append(FileNote(shown(scanned.file.path), reason))
+                    import_plan.skipped.append(FileNote(format_path(scanned.file.path), reason))
                 elif not scanned.is_kept_back:
                     plan_and_add(db, scanned)
             # A file finds its item by the folder that it would get as a new one.
@@ -510,7 +510,7 @@ class Importer:
                 again=request.again,
             )
             blocked = {
-                number: FileNote(shown(import_plan.to_write.pop(number).file.path), block_reason)
+                number: FileNote(format_path(import_plan.to_write.pop(number).file.path), block_reason)
                 for number, block_reason in sorted(matches.blocked.items())
             }
             import_plan.skipped += blocked.values()
@@ -631,7 +631,7 @@ def _walk_failures(found_files: Sequence[FoundFile]) -> list[FailedFile]:
 
 def _scan_notices(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote]:
     return [
-        FileNote(shown(plan.file.path), note)
+        FileNote(format_path(plan.file.path), note)
         for number, plan in plans.items()
         for note in scan.files[number].notices
     ]
@@ -643,7 +643,7 @@ def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -
         warnings = publisher.with_media_details(scan.parsed_content(number)).warnings
     except DomainError as error:
         warnings = (error.line(),)
-    path = shown(scan.converted.conversions.path_on_disk(scan.path(number)))
+    path = format_path(scan.converted.conversions.path_on_disk(scan.path(number)))
     return [FileNote(path, warning) for warning in warnings if warning not in scan.files[number].notices]
 
 
@@ -654,10 +654,10 @@ def _count_with_location(scan: ImportScan, plans: dict[int, FilePlan]) -> int:
 
 def _describe_planned_files(plans: dict[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:
     return tuple(
-        PlannedFile(shown(plan.file.path), audience_label(people, plan.audience), plan.reason)
+        PlannedFile(format_path(plan.file.path), audience_label(people, plan.audience), plan.reason)
         for plan in plans.values()
     )
 
 
 def _missing_links_note(path: Path, error: DomainError) -> FileNote:
-    return FileNote(shown(path), joined("imported, but some links are missing", error.line()))
+    return FileNote(format_path(path), joined("imported, but some links are missing", error.line()))

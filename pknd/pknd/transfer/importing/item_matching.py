@@ -17,7 +17,7 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import hash_former_name, name_key
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.canonical_paths import are_distinct_entries
 from pknd.library.sources.circle_items import (
@@ -96,7 +96,9 @@ def match_existing_items(
     for number, source in sources.items():
         scanned, item, state = scan.files[number], source.item, state_of(db, source.item)
         owner = state.creator or people.me
-        owner_note = FileNote(shown(scanned.file.path), _YOU if owner == people.me else people.name(owner)[0])
+        owner_note = FileNote(
+            format_path(scanned.file.path), _YOU if owner == people.me else people.name(owner)[0]
+        )
         is_by_other_member = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
         needs_confirmation = is_by_other_member or (not is_copy and find_source_path(db, item) is not None)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.values import dataclass
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import (
@@ -70,7 +70,7 @@ class KeptBackCheck:
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
         self._waiting_paths = (
-            [scanned.path for scanned in selection.left_out if scanned.waits] if selection else []
+            [scanned.path for scanned in selection.left_out if scanned.is_kept_back] if selection else []
         )
 
     def look_up_files(self, db: sqlite3.Connection) -> None:
@@ -205,13 +205,13 @@ class KeptBackCheck:
         if not is_script or _has_private_item(causes):
             return False
         note = f"{REASON_MESSAGES[causes[0].reason]}, and other people get it now"
-        self.shared_by_script.append(FileNote(shown(scanned.file.path), note))
+        self.shared_by_script.append(FileNote(format_path(scanned.file.path), note))
         return True
 
     def _keep_back(self, scanned: ScannedFile, hashes: FileHashes, causes: Sequence[KeptBackFile]) -> None:
         scanned.is_kept_back = True
         self._waiting_paths.append(scanned.file.path)
-        self.kept_back.append(FileNote(shown(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
+        self.kept_back.append(FileNote(format_path(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
         # Beyond the limit, the rows that matched go on holding the files.
         if (
             len(self.kept_back) <= MAX_FOLDER_ENTRIES

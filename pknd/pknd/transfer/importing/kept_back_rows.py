@@ -12,9 +12,14 @@ from typing import NamedTuple
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import dataclass
 from pkn_system import system
-from pknd.formats.capture.files.clutter import NEVER_TAKEN, clutter_by_content, clutter_folder, is_transient
-from pknd.formats.capture.files.folder import FoundFile, Memory
-from pknd.formats.capture.secrets.files import secret_by_entries, secret_folder
+from pknd.formats.capture.files.clutter import (
+    NEVER_IMPORTED_NAMES,
+    contents_clutter_reason,
+    folder_clutter_reason,
+    is_transient,
+)
+from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
+from pknd.formats.capture.secrets.files import find_secret_by_entries, find_secret_by_folder_name
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import Extent, KeptBackFile, Reason, hash_path, known_file_states
 from pknd.storage.store.sources.source_files import (
@@ -53,8 +58,8 @@ class _Listing:
 
 def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the single files that a walk has left out."""
-    files = [file for file in left_out if file.memory is Memory.FILE]
-    files.sort(key=lambda file: not (file.secret or _is_note(file.path.name)))
+    files = [file for file in left_out if file.remember_as is ExclusionScope.FILE]
+    files.sort(key=lambda file: not (file.is_secret or _is_note(file.path.name)))
     entries = [
         RememberedPath(str(file.path), _keep_back_reason(file), read_content=index < MAX_SINGLE_FILES_READ)
         for index, file in enumerate(files[:MAX_SINGLE_FILES])
@@ -68,10 +73,10 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     entries: list[RememberedPath] = []
     listings: list[_Listing] = []
     for folder in left_out:
-        if folder.memory not in (Memory.FOLDER, Memory.TREE):
+        if folder.remember_as not in (ExclusionScope.FOLDER, ExclusionScope.TREE):
             continue
         root = RememberedPath(str(folder.path), _keep_back_reason(folder), Extent.TREE)
-        if folder.memory is Memory.FOLDER and (listing := _list_folder(root)) is not None:
+        if folder.remember_as is ExclusionScope.FOLDER and (listing := _list_folder(root)) is not None:
             listings.append(listing)
         else:
             entries.append(root)
@@ -140,19 +145,19 @@ def _list_folder(root: RememberedPath) -> _Listing | None:
         if entries is None:
             return None
         names = {entry.name for entry in entries}
-        if secret_by_entries(names) or clutter_by_content(names):
+        if find_secret_by_entries(names) or contents_clutter_reason(names):
             listing.entries.append(folder)
             continue
         listing.entries.append(folder._replace(extent=Extent.FOLDER))
         for entry in entries:
             mark = system.mark_of(entry)
-            if entry.name in NEVER_TAKEN or mark == "link":
+            if entry.name in NEVER_IMPORTED_NAMES or mark == "link":
                 continue
             reason = Reason.TEMPLATE if _is_template(entry.name) else folder.reason
             if not entry.is_dir(follow_symlinks=False):
                 listing.entries.append(RememberedPath(entry.path, reason, read_content=mark != "cloud"))
                 listing.has_notes = listing.has_notes or _is_note(entry.name)
-            elif secret_folder(entry.name) or clutter_folder(entry.name, names):
+            elif find_secret_by_folder_name(entry.name) or folder_clutter_reason(entry.name, names):
                 listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))
             else:
                 pending.append(RememberedPath(entry.path, reason, Extent.TREE))
@@ -174,7 +179,7 @@ def _scan_folder(folder: str, limit: int) -> list[os.DirEntry[str]] | None:
 
 
 def _keep_back_reason(file: FoundFile) -> Reason:
-    if file.secret:
+    if file.is_secret:
         return Reason.SECRET
     return Reason.TEMPLATE if _is_template(file.path.name) else Reason.IGNORED
 

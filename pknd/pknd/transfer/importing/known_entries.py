@@ -17,7 +17,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
-from pknd.formats.capture.exports.conversion import NoteFacts, key_of
+from pknd.formats.capture.exports.conversion import NoteSummary, make_import_key
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get_by_rowid, get_record
@@ -83,7 +83,7 @@ def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport])
             (export.output, note)
             for export in exports
             if export.stable_root == export_root
-            for note in export.output.written
+            for note in export.output.written_notes
         ]
         pairs = [
             (similarity, -number, earlier_note.key)
@@ -100,7 +100,7 @@ def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport])
         for number, (output, note) in enumerate(notes):
             key = matched_keys.get(number, output.keys[note.path])
             while number not in matched_keys and key in used_keys:
-                key = key_of(key, note.path)
+                key = make_import_key(key, note.path)
             used_keys.add(key)
             output.keys[note.path] = key
 
@@ -128,13 +128,13 @@ def _load_earlier_notes(
     return notes_by_second, keys
 
 
-def _find_candidates(by_title: dict[str, list[_EarlierNote]], note: NoteFacts) -> list[_EarlierNote]:
+def _find_candidates(by_title: dict[str, list[_EarlierNote]], note: NoteSummary) -> list[_EarlierNote]:
     if note.created is None or len(by_title) > _MAX_COMPARED_TITLES:
         return by_title.get(_normalise_title(note.title), [])
     return [earlier_note for same_title in by_title.values() for earlier_note in same_title]
 
 
-def _similarity(note: NoteFacts, earlier_note: _EarlierNote) -> tuple[bool, bool, float] | None:
+def _similarity(note: NoteSummary, earlier_note: _EarlierNote) -> tuple[bool, bool, float] | None:
     """Rank an earlier note; None if it is another note."""
     notebook = nested_tag(note.path.split("/")[:-1])
     words, earlier_words = _word_set(note.beginning), _word_set(earlier_note.excerpt)

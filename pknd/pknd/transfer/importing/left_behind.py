@@ -15,7 +15,7 @@ from pathlib import Path
 from pkn_protocol.control.work import ImportSummary, LeftItem, Progress
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher, UnsignedVersion
@@ -145,7 +145,7 @@ def _earlier_left_items(db: sqlite3.Connection, root: Path, people: PeopleView) 
             and new_audience is not None
             and _is_overshared(db, item, old_audience, new_audience, people)
         ):
-            yield LeftItem(shown(path), cid_text(item), old_audience, new_audience)
+            yield LeftItem(format_path(path), cid_text(item), old_audience, new_audience)
 
 
 def _is_overshared(
@@ -173,7 +173,9 @@ def find_still_shared(
                 and not (only_unreported and IGNORED_ITEM.of(item).exists(db))
             ):
                 left_items.append(
-                    describe_left_item(LeftItem(shown(source.path), item, old_audience, _NOBODY), people)
+                    describe_left_item(
+                        LeftItem(format_path(source.path), item, old_audience, _NOBODY), people
+                    )
                 )
     return left_items
 

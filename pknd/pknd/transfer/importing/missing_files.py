@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.control.work import FileNote, GoneFile
 from pkn_protocol.records.ids import cid_text
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
@@ -45,7 +45,7 @@ def find_missing_files(
         ]
         missing = [source for source in missing if _is_missing(source.path)]
         if missing and not any(Path(os.fsdecode(path)).is_relative_to(root) for path in present_paths):
-            notes.append(FileNote(shown(root), _EMPTY_FOLDER_NOTICE.format(len(missing))))
+            notes.append(FileNote(format_path(root), _EMPTY_FOLDER_NOTICE.format(len(missing))))
         else:
             missing_sources += missing
     return (
@@ -87,7 +87,7 @@ def _items_without_files(db: sqlite3.Connection, missing_sources: Sequence[Sourc
     ordered = sorted((source for _, source in latest.values()), key=lambda source: os.fsencode(source.path))
     states = ((source, state_of(db, source.item)) for source in ordered)
     return [
-        GoneFile(shown(source.path), cid_text(source.item), in_circle=state.circle is not None)
+        GoneFile(format_path(source.path), cid_text(source.item), in_circle=state.circle is not None)
         for source, state in states
         if not state.is_trashed
     ]

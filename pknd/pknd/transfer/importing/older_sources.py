@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Item
 from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.capture.traces.removal import has_traces
+from pknd.formats.capture.traces.removal import has_camera_metadata
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.files import LOCATION_LEAK_DIGEST, digest_of_content, digest_of_stat
 from pknd.social.trust.own_circles import PRIVATE
@@ -101,7 +101,7 @@ def _describe_source(
             return replace(source.file, content=b"")
         content, has_location = (
             digest_of_content(data),
-            may_reveal_location and has_traces(reader_of(data), len(data)),
+            may_reveal_location and has_camera_metadata(reader_of(data), len(data)),
         )
     return replace(
         source.file, content=content, digest=LOCATION_LEAK_DIGEST if has_location else source.digest
@@ -113,6 +113,6 @@ def _has_camera_metadata(path: Path) -> bool:
         with open_regular(path) as file:
             descriptor = file.fileno()
             size = os.fstat(descriptor).st_size
-            return has_traces(lambda offset, count: system.read_at(descriptor, count, offset), size)
+            return has_camera_metadata(lambda offset, count: system.read_at(descriptor, count, offset), size)
     except OSError:
         return False

@@ -15,11 +15,16 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.clutter import NEVER_TAKEN, PLACEHOLDER, clutter_file
+from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES, PLACEHOLDER_REASON, file_clutter_reason
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import cause_of, is_foreign, read_error, unless_absent
+from pknd.formats.capture.files.unreadable import (
+    find_read_error,
+    is_other_users_file,
+    read_error,
+    suppress_missing,
+)
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.links import possible_links
 from pknd.library.links.file_names import FileNameIndex
@@ -35,7 +40,7 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 _MAX_FILES_PER_FOLDER = 20_000
 """Of one folder that is left out; a cache may have millions."""
 _READ_BYTES = 1024 * 1024
-_PROGRAM_FOLDERS = frozenset({*NEVER_TAKEN, "node_modules", "site-packages"})
+_PROGRAM_FOLDERS = frozenset({*NEVER_IMPORTED_NAMES, "node_modules", "site-packages"})
 _SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
     r"|(?-i:\.Trash.*)|\.(?:\w+-V100|fseventsd|TemporaryItems)"
@@ -80,7 +85,7 @@ def _read_as_published(
         if digest_of_file(note.path, parsed) == note.digest:
             return parsed
     except (DomainError, OSError) as error:
-        cause = cause_of(error, note.path)
+        cause = find_read_error(error, note.path)
     version = get_record(db, note.record)
     stored = None if version is None else parse_stored_text(db, files, version.record)
     if stored is None and cause:
@@ -93,7 +98,7 @@ def links_in_left_out_notes(
 ) -> Iterator[tuple[Path, str]]:
     """Yield each link of ignored and failed notes, after the path of its note; blocking."""
     ignored = (
-        islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.ignored
+        islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.skip_reason
     )
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP_SUFFIXES):
@@ -101,14 +106,17 @@ def links_in_left_out_notes(
                 yield from ((path, href) for href in possible_links(_read_text(path)))
             except OSError as error:
                 errors.append(error)
-        elif path.stem.lower().endswith(MARKUP_SUFFIXES) and clutter_file(path.name) == PLACEHOLDER:
+        elif (
+            path.stem.lower().endswith(MARKUP_SUFFIXES)
+            and file_clutter_reason(path.name) == PLACEHOLDER_REASON
+        ):
             errors.append(read_error(path, "it is only in the cloud"))
 
 
 def _walk_files(top: Path, errors: list[OSError]) -> Iterator[Path]:
     def on_error(error: OSError) -> None:
         names = Path(error.filename).relative_to(top.parent).parts
-        is_off_limits = is_foreign(error) or any(map(_SYSTEM_FOLDERS.fullmatch, names))
+        is_off_limits = is_other_users_file(error) or any(map(_SYSTEM_FOLDERS.fullmatch, names))
         if not (is_off_limits or isinstance(error, FileNotFoundError | NotADirectoryError)):
             errors.append(error)
 
@@ -120,7 +128,7 @@ def _walk_files(top: Path, errors: list[OSError]) -> Iterator[Path]:
 
 
 def _read_text(path: Path) -> str:
-    with unless_absent(path):
+    with suppress_missing(path):
         if path.is_file():
             with open_regular(path) as file:
                 return file.read(_READ_BYTES).decode("utf-8", "replace")

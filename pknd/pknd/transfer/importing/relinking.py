@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.tables import (
     Targets,
@@ -81,13 +81,13 @@ def dead_link_notes(
             resolved = {href: match.item for href in wiki_links if (match := titles.find(href))}
             dead = [href for href in dead if href not in resolved]
             for warning in link_warnings(db, people, titles.origin, resolved.values(), ()):
-                yield FileNote(shown(scanned.file.path), warning)
+                yield FileNote(format_path(scanned.file.path), warning)
         if dead and not scanned.is_attachment:
             listing = ", ".join(f'"{href}"' for href in dead[:_MAX_LISTED_LINKS]) + (
                 ", …" if dead[_MAX_LISTED_LINKS:] else ""
             )
             count = amounts.count(len(dead), "link leads", "links lead")
-            yield FileNote(shown(scanned.file.path), f"{count} to no imported file: {listing}")
+            yield FileNote(format_path(scanned.file.path), f"{count} to no imported file: {listing}")
 
 
 async def relink(

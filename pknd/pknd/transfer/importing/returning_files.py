@@ -12,7 +12,7 @@ from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
-from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.formats.capture.notes.export_manifest import ManifestEntry
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased
@@ -50,7 +50,7 @@ class ReimportedFile:
     path: Path
     team: str
     item: str
-    origin: NotedFile | None
+    origin: ManifestEntry | None
     again: bool
 
     def match_page(
@@ -129,7 +129,7 @@ def _builds_on(exported: str, imported: str, text: str) -> bool:
     return changed.isdisjoint(text.splitlines()) if merged is None else merged.split() == text.split()
 
 
-def is_unchanged_since_export(path: Path, origin: NotedFile | None, parsed: ParsedContent) -> bool:
+def is_unchanged_since_export(path: Path, origin: ManifestEntry | None, parsed: ParsedContent) -> bool:
     if origin is None:
         return False
     with path.open("rb") as file:

@@ -17,7 +17,7 @@ from itertools import count
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.conversion import key_of
+from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.files import digest_of_content
@@ -37,12 +37,12 @@ def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExpor
     """Put the archive into the keys of its entries: "family-archive-entry"."""
     assigned_keys: set[str] = set()
     for export in exports:
-        if export.output.family is None:
+        if export.output.key_namespace is None:
             continue
-        keys, family = export.output.keys, key_of(export.output.family)[:_HASH_CHARS]
+        keys, family = export.output.keys, make_import_key(export.output.key_namespace)[:_HASH_CHARS]
         entry_keys, folder_prefix = (
             set(keys.values()),
-            f"{family}-{key_of(str(export.file.parent))[:_HASH_CHARS]}",
+            f"{family}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}",
         )
         earlier = defaultdict[str, dict[str, Source]](dict)
         for source in sources_below(db, export.stable_root):

@@ -20,11 +20,11 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.unread import is_kept_private
+from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
-from pknd.formats.capture.files.media_types import PLAIN_BYTES
-from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.files.unreadable import cause_of, unreadable
+from pknd.formats.capture.files.media_types import OCTET_STREAM
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
@@ -138,7 +138,7 @@ class ScannedFile:
 @dataclass(slots=True)
 class ImportScan:
     """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
-    mean files that were published before from below `roots`. `Chosen` explains `keeps_audience`, `renamed`
+    mean files that were published before from below `roots`. `Chosen` explains `keeps_existing`, `renamed`
     and `maybe_renamed`."""
 
     requested_audience: str | None
@@ -261,9 +261,11 @@ class ImportScan:
                 pending += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
             except (DomainError, OSError) as error:
                 self.failed.append(
-                    describe_failure(path, unreadable(path, error) if isinstance(error, OSError) else error)
+                    describe_failure(
+                        path, unreadable_error(path, error) if isinstance(error, OSError) else error
+                    )
                 )
-                self._record_read_error(path, cause_of(error, path))
+                self._record_read_error(path, find_read_error(error, path))
                 continue
             self.name_index.set_aliases(number, file.names)
             # An upload is no moved file: its twin may be an item for other readers.
@@ -277,7 +279,7 @@ class ImportScan:
                 and not (stored_source and stored_source.digest == file.digest)
             ):
                 self._conflicted.add(path)
-                self.failed.append(FailedFile(shown(path), IN_CONFLICT))
+                self.failed.append(FailedFile(format_path(path), IN_CONFLICT))
                 continue
             source = stored_source if is_team_file else None
             team_match = None
@@ -480,11 +482,13 @@ class ImportScan:
             elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
                 file.rules = unlimited
             elif self._read_errors:
-                self.failed.append(describe_failure(path, unreadable(path, self._read_errors[0])))
+                self.failed.append(describe_failure(path, unreadable_error(path, self._read_errors[0])))
                 self.postpone(file.number)
             else:
-                note = shown(self._awaiting_merge[file.number])
-                self.failed.append(FailedFile(shown(path), f"it waits for the merge conflict in {note}"))
+                note = format_path(self._awaiting_merge[file.number])
+                self.failed.append(
+                    FailedFile(format_path(path), f"it waits for the merge conflict in {note}")
+                )
                 self.postpone(file.number)
 
     def _add_outside_audience(self, number: int, audience: str) -> None:
@@ -617,7 +621,9 @@ class ImportScan:
             parsed = self._capture(path)
             digest = digest_of_file(path, parsed)
         except (DomainError, OSError) as error:
-            self._reread_errors[number] = unreadable(path, error) if isinstance(error, OSError) else error
+            self._reread_errors[number] = (
+                unreadable_error(path, error) if isinstance(error, OSError) else error
+            )
             raise self._reread_errors[number] from None
         has_other_readers = parsed.audience != scanned.rules.stated_in_file and not is_kept_private(parsed)
         if has_other_readers or digest != scanned.file.digest:
@@ -719,8 +725,10 @@ def _is_note(parsed: ParsedContent) -> bool:
 def describe_failure(path: Path, error: DomainError | None) -> FailedFile:
     """Describe a failure without the path, which stands beside it."""
     if error is None:
-        return FailedFile(shown(path), "")
-    return FailedFile(shown(path), joined(error.message.removeprefix(shown(path)).strip(), error.hint))
+        return FailedFile(format_path(path), "")
+    return FailedFile(
+        format_path(path), joined(error.message.removeprefix(format_path(path)).strip(), error.hint)
+    )
 
 
 def _was_retracted(db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> bool:
@@ -730,7 +738,7 @@ def _was_retracted(db: sqlite3.Connection, file: SourceFile, parsed: ParsedConte
         return False
     # Earlier releases took a JPEG named .png for plain bytes, and the type is a part of the digest.
     try:
-        digest = digest_of_file(file.path, replace(parsed, media_type=PLAIN_BYTES))
+        digest = digest_of_file(file.path, replace(parsed, media_type=OCTET_STREAM))
     except OSError:
         return False  # The import reports a file that has gone.
     return was_retracted(db, replace(file, digest=digest))

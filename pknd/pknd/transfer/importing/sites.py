@@ -13,16 +13,26 @@ from urllib.parse import unquote
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.files.unreadable import is_there
+from pknd.formats.capture.files.unreadable import file_exists
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.capture.sites.generators import Generator, SiteLayout, layout_at
-from pknd.formats.capture.sites.links import PICTURES
-from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, MenuEntry, navigation_of
+from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
+from pknd.formats.capture.sites.links import PICTURE_SUFFIXES
+from pknd.formats.capture.sites.navigation import (
+    FOLDER_ORDER_FILES,
+    POSITION_FIELDS,
+    MenuEntry,
+    read_navigation,
+)
 from pknd.formats.capture.sites.scaffolding import is_scaffolding
-from pknd.formats.capture.sites.site import MARKDOWN, Site
-from pknd.formats.capture.sites.sources import EXCLUDING_FILES, joined_path, names_in, text_at
-from pknd.formats.capture.sites.translation import translated
+from pknd.formats.capture.sites.site import MARKDOWN_SUFFIXES, Site
+from pknd.formats.capture.sites.sources import (
+    FILES_WITH_EXCLUDES,
+    join_normalised,
+    list_folder_names,
+    read_site_file,
+)
+from pknd.formats.capture.sites.translation import translate_page
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.transfer.importing.book_outline import read_chapters
@@ -41,11 +51,11 @@ _UNPUBLISHED = OmissionKind(
     "kept private",
     "you can share each by itself",
 )
-_MEDIA_SUFFIXES = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
+_MEDIA_SUFFIXES = (*PICTURE_SUFFIXES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Hidden folders in which a wiki keeps all that people attach."""
 _MAX_LEVELS_ABOVE = 3
-"""The user may name `docs`, or a folder in it, while the configuration lies above."""
+"""The user may name `docs_folder`, or a folder in it, while the configuration lies above."""
 _WIKI_GENERATORS = (Generator.WIKI, Generator.WIKI_JS)
 _HEAD_BYTES = 4096
 
@@ -71,7 +81,7 @@ class SiteFinder:
         self.addresses = addresses or FormerAddresses()
         for export in converted.exports:
             if export.format.is_wiki:
-                self.addresses.for_export(export.format.place)  # Given ones are remembered.
+                self.addresses.for_export(export.format.slug)  # Given ones are remembered.
         self.as_pages = as_pages
         self.unlinked_scaffolding: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
@@ -89,7 +99,7 @@ class SiteFinder:
         self._linked: set[Path] = set()
         self._read_paths: set[Path] = set()
         self._site_of_single_file = cache(self._find_outer_site)
-        self._navigation = cache(navigation_of)
+        self._navigation = cache(read_navigation)
         self._labels = cache(self._labels_of)
 
     def is_unused_scaffolding(self, path: Path) -> bool:
@@ -112,31 +122,31 @@ class SiteFinder:
     def is_table_of_contents(self, path: Path) -> bool:
         """Tell whether a file is a book's table of contents, which the tree replaces."""
         site = self._site_of(path) if self.as_pages and path.name == "SUMMARY.md" else None
-        return site is not None and site.generator is not Generator.NONE and path.parent == site.docs
+        return site is not None and site.generator is not Generator.NONE and path.parent == site.docs_folder
 
     def is_page(self, path: Path) -> bool:
         """Tell whether a file is a page of a known generator's site."""
-        site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
+        site = self._site_of(path) if suffix_of(path.name) in MARKDOWN_SUFFIXES else None
         return site is not None and site.generator is not Generator.NONE
 
     def translate_page(self, path: Path, parsed: ParsedContent, *, as_legacy: bool = False) -> ParsedContent:
         site = self._site_of(path)
-        if suffix_of(path.name) not in MARKDOWN:
+        if suffix_of(path.name) not in MARKDOWN_SUFFIXES:
             return parsed
-        site = site.as_released if site and as_legacy else site
+        site = site.legacy_view if site and as_legacy else site
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
             return parsed
         if self.as_pages and not as_legacy and site not in self._with_navigation:
-            head = text_at(path, _HEAD_BYTES)
-            if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
+            head = read_site_file(path, _HEAD_BYTES)
+            if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITION_FIELDS):
                 self._with_navigation[site] = None
-        page = translated(parsed, path, site, self._labels(site).get(path, ""))
+        page = translate_page(parsed, path, site, self._labels(site).get(path, ""))
         if self.as_pages and site.excludes(path) and path not in self._named_files:
             omissions, reason = (*page.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
             page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
-        return parsed if page == parsed or read_front_matter(text_at(path)).is_exported else page
+        return parsed if page == parsed or read_front_matter(read_site_file(path)).is_exported else page
 
     def find_linked_extras(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
         """Yield the scaffolding that a page links to, and the pictures that it shows from hidden folders."""
@@ -147,20 +157,20 @@ class SiteFinder:
             name = unquote(re.split("[?#|]", href.strip("[]") if href.startswith("[[") else href)[0])
             suffix = suffix_of(name)
             may_be_left_out = not is_plain or self.as_pages or "/." in f"/{name}"
-            if "\0" in name or suffix in MARKDOWN or not may_be_left_out:
+            if "\0" in name or suffix in MARKDOWN_SUFFIXES or not may_be_left_out:
                 continue
             # GitBook leaves the dots of a link as they were when it moves a page.
             relative_name = re.sub(r"^(?:\.\./)+", "", name)
             for file in (
-                joined_path(path.parent, name),
-                *(joined_path(top, relative_name) for top in (site.docs, site.root)),
+                join_normalised(path.parent, name),
+                *(join_normalised(top, relative_name) for top in (site.docs_folder, site.root)),
             ):
                 is_attachment = suffix in _MEDIA_SUFFIXES or _UPLOAD_FOLDERS.search(file.as_posix())
                 if file in self._linked:
                     break
                 if file in self.unlinked_scaffolding or (
                     is_attachment
-                    and site.hidden.has(file)
+                    and site.hidden_files.is_only_hidden(file)
                     and self._forced_paths.isdisjoint((file, *file.parents))
                 ):
                     self._linked.add(file)
@@ -181,8 +191,8 @@ class SiteFinder:
         """Yield each site's navigation, after the path by which the site is known."""
         for site in self._with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
-            if "SUMMARY.md" not in names_in(site.docs) or site.layout.navigation:
-                entries, stable_path = self._navigation(site), site.docs
+            if "SUMMARY.md" not in list_folder_names(site.docs_folder) or site.layout.navigation_file:
+                entries, stable_path = self._navigation(site), site.docs_folder
                 if site.root in self._converted.folders:
                     stable_path = self._converted.stable_path(
                         next((entry.page for entry in entries if entry.page), stable_path)
@@ -191,9 +201,14 @@ class SiteFinder:
 
     def _labels_of(self, site: Site) -> dict[Path | None, str]:
         """Map pages to their names in the site's menu."""
-        if site.generator is Generator.GITBOOK and site.may_quote(contents := site.docs / "SUMMARY.md"):
-            chapters = read_chapters(without_comments(text_at(contents)))
-            return {joined_path(site.docs, unquote(chapter.href)): chapter.label for chapter in chapters}
+        if site.generator is Generator.GITBOOK and site.may_quote(
+            contents := site.docs_folder / "SUMMARY.md"
+        ):
+            chapters = read_chapters(without_comments(read_site_file(contents)))
+            return {
+                join_normalised(site.docs_folder, unquote(chapter.href)): chapter.label
+                for chapter in chapters
+            }
         entries = self._navigation(site) if site.generator is Generator.MKDOCS else ()
         return {entry.page: entry.label for entry in entries}
 
@@ -219,9 +234,13 @@ class SiteFinder:
     def _find_outer_site(self, root: Path) -> Site:
         """Find the site that a named folder is, or is a part of."""
         ancestors = () if root in self._converted.folders else root.parents[:_MAX_LEVELS_ABOVE]
-        layouts = (layout_at(folder, names_in(folder) or _settings_in(folder)) for folder in ancestors)
+        layouts = (
+            detect_layout(folder, list_folder_names(folder) or _settings_in(folder)) for folder in ancestors
+        )
         layout = (
-            layout_at(root, names_in(root, strict=root in self._roots), guesses=self.as_pages)
+            detect_layout(
+                root, list_folder_names(root, strict=root in self._roots), guess_from_names=self.as_pages
+            )
             or next(
                 (
                     outer_layout
@@ -238,14 +257,16 @@ class SiteFinder:
         return Site(layout, root, self.addresses.for_folder(root, stable_path), self._converted.is_export)
 
     def _find_inner_site(self, folder: Path, outer: Site) -> Site:
-        names = names_in(folder, strict=True)
-        if not FOLDER_ORDERS.isdisjoint(names):
+        names = list_folder_names(folder, strict=True)
+        if not FOLDER_ORDER_FILES.isdisjoint(names):
             self._with_navigation[outer] = None
-        is_wrapped = folder.parent == outer.root and len(names_in(outer.root)) == 1
+        is_wrapped = folder.parent == outer.root and len(list_folder_names(outer.root)) == 1
         layout = (
-            None if folder == outer.root else layout_at(folder, names, guesses=is_wrapped and self.as_pages)
+            None
+            if folder == outer.root
+            else detect_layout(folder, names, guess_from_names=is_wrapped and self.as_pages)
         )
-        if layout is None or layout.docs == outer.docs:
+        if layout is None or layout.docs_folder == outer.docs_folder:
             return outer
         is_part = outer.generator is not Generator.NONE and layout.generator in _WIKI_GENERATORS
         return outer if is_part else Site(layout, outer.root, outer.addresses, self._converted.is_export)
@@ -253,8 +274,8 @@ class SiteFinder:
 
 def _settings_in(folder: Path) -> set[str]:
     """Find the settings that may exclude pages, in a folder that cannot be listed."""
-    return {name for name in EXCLUDING_FILES if is_there(folder / name)}
+    return {name for name in FILES_WITH_EXCLUDES if file_exists(folder / name)}
 
 
 def _has_pages_in(layout: SiteLayout, folder: Path) -> bool:
-    return folder.is_relative_to(layout.docs) and folder.is_relative_to(layout.top)
+    return folder.is_relative_to(layout.docs_folder) and folder.is_relative_to(layout.top_folder)

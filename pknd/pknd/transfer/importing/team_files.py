@@ -10,12 +10,12 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.conversion import key_of
+from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.team_index import EXPORTED_AUDIENCE, INDEX_NAME, TeamFile
-from pknd.formats.capture.fields.audience import PRIVATE, readers_of
-from pknd.formats.capture.fields.front_matter import REMARKS_MARK
+from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
+from pknd.formats.capture.fields.front_matter import REMARKS_SEPARATOR
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.notes.export_notes import NotedFile, with_fields
+from pknd.formats.capture.notes.export_manifest import ManifestEntry, with_exported_fields
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.hashtags import possible_hashtags
@@ -41,7 +41,7 @@ class TeamFiles:
         self.by_path: dict[Path, TeamFile] = {}
         self.reimported: dict[Path, ReimportedFile] = {}
         """The files that go back to the team that they came from."""
-        self._origins: dict[Path, NotedFile] = {}
+        self._origins: dict[Path, ManifestEntry] = {}
         self._folders: dict[Path, Path] = {}
         self._private: set[Path] = set()
 
@@ -49,7 +49,7 @@ class TeamFiles:
         """Take the exports of a request. Raises DomainError if a section would go to a team without a yes."""
         for export in converted.exports:
             output = export.output
-            if (index := output.team) is None:
+            if (index := output.team_index) is None:
                 continue
             may_go_to_team = _is_export_itself(export.file) and not output.private
             team = people.circles.get(request.audience or "") if may_go_to_team else None
@@ -63,15 +63,15 @@ class TeamFiles:
                         Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
                     )
                 converted.omissions.add(_SECTION_OPENED, index.name)
-            self._origins |= {output.folder / name: origin for name, origin in output.origins.items()}
+            self._origins |= {output.folder / name: origin for name, origin in output.manifest.items()}
             for name, file in index.files.items():
                 if team and team.id == index.team:
                     path = output.folder / name
                     self.reimported[path] = ReimportedFile(
-                        path, team.id, file.item, output.origins.get(name), request.again
+                        path, team.id, file.item, output.manifest.get(name), request.again
                     )
                 # Each team gets pages of its own, so a second import takes nothing from the first.
-                output.keys[name] = key_of(file.item, team.id if team else PRIVATE)
+                output.keys[name] = make_import_key(file.item, team.id if team else PRIVATE)
                 self.by_path[output.folder / name] = file
                 self._folders[output.folder / name] = Path(f"{output.folder}{file.folder or ''}")
 
@@ -81,7 +81,7 @@ class TeamFiles:
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
-        parsed, fields = capture_file(path, heeds_folders=False), self.by_path[path].fields
+        parsed, fields = capture_file(path, honour_private_folders=False), self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
             warnings = tuple(
                 warning for warning in parsed.warnings if not warning.startswith(parsed.audience_reason)
@@ -93,7 +93,7 @@ class TeamFiles:
                     path.read_text("utf-8", "replace")
                 ):
                     warnings += ("the text below its comments is left out; move it above them",)
-            added_readers = readers_of((), tags - set(fields.tags))
+            added_readers = determine_audience((), tags - set(fields.tags))
             parsed = replace(
                 parsed,
                 audience=added_readers.audience,
@@ -102,7 +102,7 @@ class TeamFiles:
                 warnings=warnings,
             )
         elif parsed.media_type != "text/markdown" or not parsed.stated_title:
-            parsed = with_fields(parsed, fields)
+            parsed = with_exported_fields(parsed, fields)
         if path in self._private:
             reason, omissions = "it is from a team's export", ((_NO_TEAM_CHOSEN, ""),)
             parsed = replace(
@@ -113,7 +113,7 @@ class TeamFiles:
 
 def _has_text_after_comments(text: str) -> bool:
     """Tell whether a file goes on behind its comments, which are quotations."""
-    _, mark, remarks = text.rpartition(REMARKS_MARK)
+    _, mark, remarks = text.rpartition(REMARKS_SEPARATOR)
     return bool(mark) and not remarks.rstrip().rpartition("\n")[2].startswith(">")
 
 

@@ -21,7 +21,7 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import Placement
 from pkn_protocol.records.quotes import RESOLVED, THREAD_MARK_TEXTS, quote_prefix
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.conversion import key_of
+from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import FolderChanges
@@ -48,7 +48,7 @@ async def restore_wikis(
     env: Environment, publisher: Publisher, converted: ConvertedExports, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
     for export in converted.exports:
-        if (index := export.output.team) is None:
+        if (index := export.output.team_index) is None:
             continue
         pages = await env.store.read(
             partial(_find_imported_pages, converted=converted, export=export, index=index)
@@ -124,7 +124,7 @@ async def _write_comments(
     )
     problems, resolved = [], []
     for comment in file.comments:
-        key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
+        key = IMPORTED_COMMENT.of(make_import_key(state.item.hex(), comment.id))
         try:
             body = _build_comment(comment, record_ids.get(comment.reply_to or "", state.heads[0]), new_ids)
             if comment.id in record_ids or body.text in ids_by_text:

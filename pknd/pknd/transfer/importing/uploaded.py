@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.paths import TOP, UNFIT, typed_path
-from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.media.pages.converter import page_name
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import UPLOAD_ID_BYTES, UPLOAD_PREFIX
@@ -71,7 +71,7 @@ class UploadFolders:
         target_matches, subfolder_matches = await self._env.store.read(
             lambda db: (count_matches(db, target), count_matches(db, subfolder))
         )
-        if not subfolder_matches and await asyncio.to_thread(recognise, folder) is not None:
+        if not subfolder_matches and await asyncio.to_thread(detect_export_format, folder) is not None:
             return target
         return target if target_matches > max(subfolder_matches, 1, len(texts) / 2) else subfolder
 

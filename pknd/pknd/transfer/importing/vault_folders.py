@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.fields.audience import determine_audience
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.parsed_content import ParsedContent
 
@@ -31,7 +31,7 @@ class VaultFolders:
             self._tags[folder] = _folder_tag(path.parent)
         tag = self._tags[folder]
         # A note that is shared has no tag that would keep it private.
-        if tag is None or readers_of((), (tag,)).audience is not None:
+        if tag is None or determine_audience((), (tag,)).audience is not None:
             return parsed
         return with_tag(parsed, tag)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.records.ids import cid_text
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label, check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -31,14 +31,14 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
                 f"{scanned.rules.reason}"
             )
             advice = "delete it in pkn, or publish the file by itself to keep it shared"
-            notes.append(FileNote(shown(scanned.file.path), f"{text}; {advice}"))
+            notes.append(FileNote(format_path(scanned.file.path), f"{text}; {advice}"))
         (actual, _), (desired, _) = (
             scanned.rules.decide(scanned.old_audience),
             scanned.rules.desired_audience(scanned.old_audience),
         )
         if actual == desired:
             continue
-        path = shown(scanned.file.path)
+        path = format_path(scanned.file.path)
         if strict and desired == scan.requested_audience and widens_audience(desired, actual, people):
             check_widening(people, path, actual, desired, confirmed=False)
         actual_readers, desired_readers = (
@@ -69,11 +69,11 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
         attached = [link for link in links if scan.path(link) in conversions.attachment_paths]
         if scan.keeps_audience and any(plans[link].source is None for link in attached):
             problem = f"{warning}; to share it as it is, import its folder as pages"
-            scan.failed.append(FailedFile(shown(plan.file.path), problem))
+            scan.failed.append(FailedFile(format_path(plan.file.path), problem))
             for postponed in (number, *attached):
                 del plans[postponed]
         else:
-            notes.append(FileNote(shown(plan.file.path), warning))
+            notes.append(FileNote(format_path(plan.file.path), warning))
     return notes
 
 
@@ -91,7 +91,8 @@ def narrow_audience_notes(
             continue
         if NoticeCode.READERS_OF_SOURCES.matches(plan.reason) or plan.reason == MAY_BE_RENAMED:
             yield FileNote(
-                shown(plan.file.path), f"it is for {describe_audience(people, plan.audience)}: {plan.reason}"
+                format_path(plan.file.path),
+                f"it is for {describe_audience(people, plan.audience)}: {plan.reason}",
             )
         elif (
             scan.files[number].rules.keeps_existing
@@ -99,7 +100,7 @@ def narrow_audience_notes(
             and scan.files[number].rules.stated_in_file is None
             and widens_audience(plan.audience, usual_audience, people)
         ):
-            path, label = shown(plan.file.path), audience_label(people, plan.audience)
+            path, label = format_path(plan.file.path), audience_label(people, plan.audience)
             yield FileNote(
                 path,
                 Notice(
@@ -118,4 +119,4 @@ def _sharing_step(scanned: ScannedFile, audience: str, people: PeopleView) -> Ne
         and scanned.rules.decide(scanned.old_audience)[0] == scanned.old_audience
     ):
         return NextStep(Step.SHARE_ITEM, {"item": cid_text(scanned.source.item), "audience": label})
-    return NextStep(Step.IMPORT_FOR, {"file": shown(scanned.file.path), "audience": label})
+    return NextStep(Step.IMPORT_FOR, {"file": format_path(scanned.file.path), "audience": label})

@@ -22,8 +22,8 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.conflicts import conflicts_by_name, resolve_conflict, split_lines
 from pkn_protocol.text.merge import count_conflicts
 from pknd.daemon import Daemon
-from pknd.formats.capture.syntax.headings import heading_of
-from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
+from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 from pknd.formats.html.rendering import markdown_html
 from tests.support.authoring import TEXT, friends, hits, lose_text, reads, seen
 from tests.support.inside import Inside
@@ -97,7 +97,7 @@ def test_lines_that_only_look_like_marks_stay_text() -> None:
     for example in (quoted, marked("", "")):
         text = f"# What <<<<<<< means\n\n```\n{example}```\n"
         assert not count_conflicts(text) and f"{escape(example)}</code>" in markdown_html(text)
-        assert heading_of(text) == "What <<<<<<< means"
+        assert title_heading(text) == "What <<<<<<< means"
     assert "=======" in without_conflict_marks(quoted)
     for hers in (quoted, headed):
         [name] = conflicts_by_name(split_lines(text := marked(hers, "his\n")))

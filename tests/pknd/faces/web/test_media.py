@@ -59,9 +59,9 @@ async def test_no_file_waits_for_a_pdf_that_is_being_indexed(anna: Inside, tmp_p
 
     await anna.env.store.write(index_again)
     reader = anna.daemon.finding.index_media_reader
-    await until("the PDF to be read", lambda: reader.process is not None)
-    assert reader.process is not None
-    os.kill(reader.process, signal.SIGSTOP)
+    await until("the PDF to be read", lambda: reader.pid is not None)
+    assert reader.pid is not None
+    os.kill(reader.pid, signal.SIGSTOP)
     await asyncio.wait_for(publish(anna, tmp_path / "leaflet.pdf", pdf("A short leaflet.")), 10)
 
 

@@ -51,7 +51,7 @@ async def test_a_stored_page_follows_names_upgrades_erasures_and_rights(tmp_path
         await ben.stop()
         await ben.start()
         assert await morning(is_rendered=False) == first
-        with patch.object(formatted, "program_stamp", lambda: "another"):
+        with patch.object(formatted, "renderer_fingerprint", lambda: "another"):
             assert await morning(is_rendered=True) == first
         await morning(is_rendered=True)
         await ann.daemon.library.items.edit(keys, EditRequest(title="Keys qqvault"))

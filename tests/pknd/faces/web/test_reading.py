@@ -18,7 +18,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PAGE_LENGTH, EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
-from pknd.formats.html.compared import compared
+from pknd.formats.html.diff import diff_html
 from pknd.storage.store.records import lookup
 from pknd.storage.store.store import Store
 from tests.support.page import Browser, browser_of, part_of
@@ -203,7 +203,7 @@ async def test_what_changed_covers_all_since_the_last_reading(tmp_path: Path) ->
 @pytest.mark.slow
 def test_differences_are_marked_within_the_structure() -> None:
     def marked(before: str, after: str) -> str | None:
-        return compared(Markup(before), Markup(after))
+        return diff_html(Markup(before), Markup(after))
 
     assert marked("<p>Same</p>\n", "<p>Same</p>") is None
     assert marked("<ul><li>a b c</li><li>gone</li></ul>", "<ul><li>new</li><li>a b d</li></ul>") == (

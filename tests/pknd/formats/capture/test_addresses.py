@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.search.bookmarks import canonical_address
-from pknd.formats.capture.secrets.addresses import private_reason
+from pknd.formats.capture.secrets.addresses import private_url_reason
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ from pknd.formats.capture.secrets.addresses import private_reason
     ],
 )
 def test_addresses_that_give_something_away(url: str) -> None:
-    assert private_reason(url) is not None
+    assert private_url_reason(url) is not None
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_addresses_that_give_something_away(url: str) -> None:
     ],
 )
 def test_ordinary_addresses(path: str) -> None:
-    assert private_reason(f"https://example.org/{path}") is None
+    assert private_url_reason(f"https://example.org/{path}") is None
 
 
 def test_spellings_of_one_page() -> None:
@@ -58,9 +58,9 @@ def test_spellings_of_one_page() -> None:
 @pytest.mark.slow
 @given(st.text("a1:/@[]%?#&=.\\℀ ", max_size=20))
 def test_no_address_raises(rest: str) -> None:
-    private_reason(f"http://{rest}")
+    private_url_reason(f"http://{rest}")
     canonical_address(f"http://{rest}")
 
 
 def test_a_password_that_breaks_the_address_is_not_shared() -> None:
-    assert private_reason("https://ann:k[7x@example.org/") is not None
+    assert private_url_reason("https://ann:k[7x@example.org/") is not None

@@ -13,8 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.formats.capture.files.folder import walk
-from pknd.formats.capture.files.media_types import media_type
-from pknd.formats.capture.files.reading import address_in, capture_file
+from pknd.formats.capture.files.media_types import detect_media_type
+from pknd.formats.capture.files.reading import capture_file, extract_shortcut_url
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind
 from pknd.formats.capture.syntax.excerpts import excerpt_of
@@ -96,7 +96,7 @@ def test_what_only_looks_like_a_shortcut_is_a_file_as_any_other(
 @given(st.binary(max_size=400), st.sampled_from(["a.url", "b.webloc"]))
 def test_no_bytes_in_a_shortcut_do_harm(data: bytes, name: str) -> None:
     for begin in (b"", b"bplist00", b"<plist>", b"[InternetShortcut]\nURL=https://x/"):
-        address = address_in(name, begin + data)
+        address = extract_shortcut_url(name, begin + data)
         assert address is None or address.lower().startswith(("http://", "https://"))
 
 
@@ -162,8 +162,8 @@ def test_a_walk_leaves_nothing_out_silently_and_never_leaves_the_folder(tmp_path
     (garden / "broken").symlink_to(garden / "nothing")
     os.mkfifo(garden / "pipe")
     found = list(walk([garden, garden / "a.md"]))
-    assert [f.path.name for f in found if f.problem is None and f.ignored is None] == ["a.md", long_name]
-    assert [f.path.name for f in found if f.ignored] == [".hidden"]
+    assert [f.path.name for f in found if f.problem is None and f.skip_reason is None] == ["a.md", long_name]
+    assert [f.path.name for f in found if f.skip_reason] == [".hidden"]
     assert {f.path.name: f.problem.code for f in found if f.problem} == {
         "broken": "broken-link",
         "link": "link-out",
@@ -228,7 +228,7 @@ def test_a_type_is_told_without_opening_a_file_of_that_name(
 ) -> None:
     (tmp_path / "music.bin").write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
     monkeypatch.chdir(tmp_path)
-    assert media_type(b"OggS\0\2" + bytes(64), "music.bin", whole=True) != "image/png"
+    assert detect_media_type(b"OggS\0\2" + bytes(64), "music.bin", is_complete=True) != "image/png"
 
 
 @pytest.mark.parametrize(
@@ -244,4 +244,4 @@ def test_a_type_is_told_without_opening_a_file_of_that_name(
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_recordings_of_phones_and_cameras_get_their_type(name: str, head: bytes, expected: str) -> None:
-    assert media_type(head + bytes(99), name, whole=True) == expected
+    assert detect_media_type(head + bytes(99), name, is_complete=True) == expected

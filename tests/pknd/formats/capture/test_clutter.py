@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.formats.capture.files.clutter import clutter_file, clutter_folder
+from pknd.formats.capture.files.clutter import file_clutter_reason, folder_clutter_reason
 
 
 @pytest.mark.parametrize(
@@ -23,14 +23,18 @@ from pknd.formats.capture.files.clutter import clutter_file, clutter_folder
     ],
 )
 def test_conflict_copies_of_files_and_folders(name: str) -> None:
-    assert clutter_file(f"{name}.md") == clutter_folder(name, set()) == "a copy from a sync conflict"
+    assert (
+        file_clutter_reason(f"{name}.md")
+        == folder_clutter_reason(name, set())
+        == "a copy from a sync conflict"
+    )
 
 
 @pytest.mark.parametrize(
     "name", ["a.md.BAK", "a.md.orig", "a.md.save.1", "a.md.crswap", "a_REMOTE_4711.md", "a (Autosaved).xlsx"]
 )
 def test_leftovers_of_editors(name: str) -> None:
-    assert clutter_file(name)
+    assert file_clutter_reason(name)
 
 
 @pytest.mark.parametrize(
@@ -46,4 +50,4 @@ def test_leftovers_of_editors(name: str) -> None:
     ],
 )
 def test_notes_with_similar_names_are_taken(name: str) -> None:
-    assert clutter_file(name) is None
+    assert file_clutter_reason(name) is None

@@ -15,8 +15,8 @@ import pytest
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import ConversionOutput
-from pknd.formats.capture.exports.formats import recognise
-from pknd.formats.capture.exports.notion_markup import with_callouts
+from pknd.formats.capture.exports.formats import detect_export_format
+from pknd.formats.capture.exports.notion_markup import convert_callouts
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
@@ -24,7 +24,7 @@ from tests.support.confluence_exports import macro, xml_export, xml_page
 
 
 def unfolded(path: Path) -> ConversionOutput:
-    found = recognise(path)
+    found = detect_export_format(path)
     assert found is not None
     folder = path.parent / f"{path.name}-unfolded"
     folder.mkdir()
@@ -74,7 +74,7 @@ def test_contents_tell_the_program(
     tmp_path: Path, name: str, write: Callable[[Path], object], program: str
 ) -> None:
     write(tmp_path / name)
-    found = recognise(tmp_path / name)
+    found = detect_export_format(tmp_path / name)
     assert found is not None
     assert found.name == program
 
@@ -98,7 +98,7 @@ def test_contents_tell_the_program(
 )
 def test_ordinary_files_are_no_exports(tmp_path: Path, name: str, data: bytes) -> None:
     (tmp_path / name).write_bytes(data)
-    assert recognise(tmp_path / name) is None
+    assert detect_export_format(tmp_path / name) is None
 
 
 def test_ordinary_archives_are_no_exports(tmp_path: Path) -> None:
@@ -111,10 +111,10 @@ def test_ordinary_archives_are_no_exports(tmp_path: Path) -> None:
         {"photo.jpg": "x"},
     ):
         made.write_zip(path, entries)
-        assert recognise(path) is None
+        assert detect_export_format(path) is None
     with tarfile.open(path, "w") as archive:
         archive.addfile(tarfile.TarInfo("notes.md"), io.BytesIO(b""))
-    assert recognise(path) is None
+    assert detect_export_format(path) is None
 
 
 def test_folders_of_a_browser_become_nested_tags(tmp_path: Path) -> None:
@@ -359,7 +359,7 @@ def test_the_report_names_the_words_that_a_note_lacks(tmp_path: Path) -> None:
     made.write_zip(tmp_path / "a.zip", xml_export(xml_page(1, "Oil", body)))
     for name in ("a.enex", "a.jex", "a.zip"):
         assert ('Oil ("Stray")',) in [
-            omission.names for omission in unfolded(tmp_path / name).omissions.listed()
+            omission.names for omission in unfolded(tmp_path / name).omissions.build_report()
         ]
 
 
@@ -373,7 +373,7 @@ def test_callouts_of_notion() -> None:
         (code.replace("`", "~"), code.replace("`", "~")),
         ("<aside>\n💡 ```\n</aside>\n```\n</aside>", "> [!note] 💡\n>\n> ```\n> </aside>\n> ```\n"),
     ):
-        assert with_callouts(source) == text
+        assert convert_callouts(source) == text
 
 
 def test_xhtml_that_is_not_well_formed_keeps_its_words() -> None:
@@ -445,7 +445,7 @@ class TestHostile:
 
     def test_a_full_volume_is_noticed_while_writing(self, tmp_path: Path) -> None:
         made.write_evernote(tmp_path / "N.enex")
-        found = recognise(tmp_path / "N.enex")
+        found = detect_export_format(tmp_path / "N.enex")
 
         def full(size: int) -> None:
             raise DomainError("no-room", "full")
@@ -458,7 +458,7 @@ class TestHostile:
         made.write_evernote(tmp_path / "N.enex")
         os.truncate(tmp_path / "N.enex", (tmp_path / "N.enex").stat().st_size - 400)
         out = unfolded(tmp_path / "N.enex")
-        assert (out.notes, len(out.problems)) == (1, 1)
+        assert (out.note_count, len(out.problems)) == (1, 1)
 
 
 @pytest.mark.parametrize(("separator", "encoding"), [(";", "cp1252"), ("\t", "utf-16"), (", ", "utf-8")])
@@ -466,7 +466,7 @@ def test_a_table_that_a_spreadsheet_saved(tmp_path: Path, separator: str, encodi
     rows = ['"Title"|URL|time_added|status', "Käse und Brötchen|https://example.org/|1|archive", "|||"]
     (tmp_path / "a.csv").write_bytes("\r".join(rows).replace("|", separator).encode(encoding))
     out = unfolded(tmp_path / "a.csv")
-    assert (list(out.keys), out.remarks) == (["Käse und Brötchen.md"], [])
+    assert (list(out.keys), out.notices) == (["Käse und Brötchen.md"], [])
 
 
 def test_a_private_address_stays_private_and_titles_stay_whole(tmp_path: Path) -> None:

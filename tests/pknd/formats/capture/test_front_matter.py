@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.control.items import PublishRequest
-from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
+from pknd.formats.capture.fields.front_matter import MAX_FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -94,7 +94,7 @@ def test_what_cannot_be_read_is_private_and_told_with_its_line(front: str, line:
 
 
 def test_too_long_front_matter_is_none_and_private() -> None:
-    front = "---\nnote: long\naudience: private\na: " + "x" * FRONT_MATTER_CHARS + "\n---\n"
+    front = "---\nnote: long\naudience: private\na: " + "x" * MAX_FRONT_MATTER_CHARS + "\n---\n"
     assert capture_markdown(front + BODY, fallback_title="file").audience == "private"
 
 

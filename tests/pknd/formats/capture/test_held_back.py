@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.formats.capture.fields.front_matter import FRONT_MATTER_CHARS
+from pknd.formats.capture.fields.front_matter import MAX_FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from tests.support.sizes import promised
@@ -23,7 +23,7 @@ from tests.support.sizes import promised
         "---\nstatus: not published\n---\ntext",
         "---\ntags: [private/diary]\n---\ntext",
         "text\n\n#status/draft",
-        "---\nimage: |\n" + "  abcdefg\n" * (FRONT_MATTER_CHARS // 8) + "draft: true\n---\ntext",
+        "---\nimage: |\n" + "  abcdefg\n" * (MAX_FRONT_MATTER_CHARS // 8) + "draft: true\n---\ntext",
     ],
     ids=("no space", "JSON", "lines of JSON", "visibility", "status", "nested tag", "in the text", "long"),
 )

@@ -12,8 +12,8 @@ import pytest
 from nacl.signing import SigningKey
 
 from pknd.formats.capture.files.folder import walk
-from pknd.formats.capture.secrets.contents import HEAD_BYTES, WHOLE_BYTES, secret_content
-from pknd.formats.capture.secrets.files import secret_file
+from pknd.formats.capture.secrets.contents import HEAD_BYTES, MAX_SCANNED_BYTES, find_secret_in_content
+from pknd.formats.capture.secrets.files import find_secret_in_file
 
 _BODY = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ\n" * 4
 _PEM = f"-----BEGIN OPENSSH PRIVATE KEY-----\n{_BODY}-----END OPENSSH PRIVATE KEY-----\n"
@@ -88,20 +88,22 @@ def _taken(*roots: Path, everything: bool = False) -> list[str]:
     return [
         one.path.relative_to(base).as_posix()
         for one in walk(roots, everything)
-        if one.problem is None and one.ignored is None
+        if one.problem is None and one.skip_reason is None
     ]
 
 
 def _left_out(folder: Path) -> dict[str, str]:
-    return {one.path.relative_to(folder).as_posix(): one.ignored for one in walk([folder]) if one.ignored}
+    return {
+        one.path.relative_to(folder).as_posix(): one.skip_reason for one in walk([folder]) if one.skip_reason
+    }
 
 
 @pytest.mark.parametrize("name", SECRETS)
 def test_a_secret_is_known_by_its_name_or_its_content(name: str, tmp_path: Path) -> None:
     _write(tmp_path, {name: SECRETS[name]})
-    assert secret_file(str(tmp_path / name), name) is not None
+    assert find_secret_in_file(str(tmp_path / name), name) is not None
     [found] = walk([tmp_path / name])
-    assert found.secret
+    assert found.is_secret
 
 
 @pytest.mark.parametrize("name", ORDINARY)
@@ -118,9 +120,9 @@ def test_a_note_about_secrets_is_none(name: str, tmp_path: Path) -> None:
 )
 @pytest.mark.parametrize("begin", ["", "{", "machine x"])
 def test_no_content_takes_long_to_judge(begin: str, piece: str) -> None:
-    data = (begin + piece * (WHOLE_BYTES // len(piece)) + "!").encode()
+    data = (begin + piece * (MAX_SCANNED_BYTES // len(piece)) + "!").encode()
     for name in ("a.md", "a.conf", "a.json"):
-        assert secret_content(name, data[:HEAD_BYTES], lambda: data) is None
+        assert find_secret_in_content(name, data[:HEAD_BYTES], lambda: data) is None
 
 
 def test_a_word_for_each_secret_folder(tmp_path: Path) -> None:
@@ -137,8 +139,8 @@ def test_a_word_for_each_secret_folder(tmp_path: Path) -> None:
         },
     )
     found = list(walk([tmp_path]))
-    assert [one.path.name for one in found if not one.secret] == ["leeks.md"]
-    assert [one.path.name for one in found if one.secret] == ["ff", "pkn", "store"]
+    assert [one.path.name for one in found if not one.is_secret] == ["leeks.md"]
+    assert [one.path.name for one in found if one.is_secret] == ["ff", "pkn", "store"]
 
 
 def test_clutter_is_told_once_and_folders_of_notes_are_not_taken_for_it(tmp_path: Path) -> None:
@@ -218,9 +220,9 @@ def test_ignore_files_hold_below_them_and_pknignore_has_the_last_word(tmp_path: 
 def test_some_of_it_can_be_chosen_but_for_the_secrets_in_it(tmp_path: Path) -> None:
     _write(tmp_path, {"node_modules/a/build/x.md": "", "node_modules/a/id_rsa": "", "id_dsa": "", "x~": ""})
     chosen = frozenset({tmp_path / "node_modules", tmp_path / "id_dsa"})
-    found = list(walk([tmp_path], also=chosen))
-    assert [one.path.name for one in found if one.ignored is None] == ["id_dsa", "x.md"]
-    assert [one.path.name for one in found if one.ignored] == ["id_rsa", "x~"]
+    found = list(walk([tmp_path], included_paths=chosen))
+    assert [one.path.name for one in found if one.skip_reason is None] == ["id_dsa", "x.md"]
+    assert [one.path.name for one in found if one.skip_reason] == ["id_rsa", "x~"]
 
 
 def test_what_a_shell_lists_is_judged_like_the_folder_itself(tmp_path: Path) -> None:
@@ -229,7 +231,7 @@ def test_what_a_shell_lists_is_judged_like_the_folder_itself(tmp_path: Path) -> 
         {"a.md": "", "node_modules/b.md": "", "venv/pyvenv.cfg": "", ".gitignore": "c\n", "c/d.md": ""},
     )
     listed = [one for one in sorted(tmp_path.iterdir()) if not one.name.startswith(".")]
-    assert [one.path.name for one in walk(listed) if one.ignored is None] == ["a.md"]
+    assert [one.path.name for one in walk(listed) if one.skip_reason is None] == ["a.md"]
 
 
 @pytest.mark.slow

@@ -16,8 +16,8 @@ FILLER = "Die Tür zum Garten war schön und grün.\n\n" * 3_000
 @pytest.fixture(autouse=True)
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reading, "REFERENCE_ABOVE_BYTES", 70_000)
-    monkeypatch.setattr(reading, "ANALYSED_TEXT_BYTES", 80_000)
-    monkeypatch.setattr(reading, "WHOLE_NOTE_BYTES", 400_000)
+    monkeypatch.setattr(reading, "MAX_ANALYSED_BYTES", 80_000)
+    monkeypatch.setattr(reading, "MAX_NOTE_BYTES", 400_000)
 
 
 def captured(path: Path, text: str, encoding: str = "utf-8") -> ParsedContent:

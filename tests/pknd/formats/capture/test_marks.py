@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.formats.capture.syntax.excerpts import markdown_excerpt, shown_excerpt
-from pknd.formats.capture.syntax.headings import heading_of
-from pknd.formats.capture.syntax.marks import plain_inline, plain_markdown
+from pknd.formats.capture.syntax.excerpts import markdown_excerpt, plain_excerpt
+from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.capture.syntax.markdown_stripping import plain_inline, plain_markdown
 
 
 @pytest.mark.parametrize(
@@ -22,8 +22,8 @@ from pknd.formats.capture.syntax.marks import plain_inline, plain_markdown
     ],
 )
 def test_titles_passages_and_excerpts_agree(written: str, read: str) -> None:
-    assert heading_of(f"# {written}\n") == plain_markdown(written).strip() == read
-    assert shown_excerpt(markdown_excerpt(written, ""), "text/markdown") == read
+    assert title_heading(f"# {written}\n") == plain_markdown(written).strip() == read
+    assert plain_excerpt(markdown_excerpt(written, ""), "text/markdown") == read
 
 
 def test_an_excerpt_has_the_words_of_blocks() -> None:
@@ -33,7 +33,7 @@ def test_an_excerpt_has_the_words_of_blocks() -> None:
 
 
 def test_an_excerpt_of_a_released_program_is_shown_without_marks() -> None:
-    assert shown_excerpt("**See** [a](a.md) and [b](https://exa…", "text/markdown") == "See a and b"
+    assert plain_excerpt("**See** [a](a.md) and [b](https://exa…", "text/markdown") == "See a and b"
 
 
 @given(st.text("ab *_<>[]()\\&;#|~=", min_size=1))

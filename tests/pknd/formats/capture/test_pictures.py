@@ -13,8 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from PIL import Image, ImageOps, TiffImagePlugin
 
-from pknd.formats.capture.traces.changes import joined, reader_of
-from pknd.formats.capture.traces.removal import cleaned, tells_place, without_traces
+from pknd.formats.capture.traces.changes import join_pieces, reader_of
+from pknd.formats.capture.traces.removal import may_reveal_location, plan_cleaning, strip_camera_metadata
 from tests.support.photos import MAKER, NORTH_OF, PLACE, SIDEWAYS, photo
 
 LOCATION = "+52.5200+013.4050/"
@@ -25,7 +25,7 @@ KINDS = ("JPEG", "PNG", "WEBP", "AVIF", "TIFF")
 def test_place_and_camera_are_gone_and_the_picture_is_the_same(kind: str) -> None:
     data = photo(kind)
     assert MAKER.encode() in data
-    clean = without_traces(data)
+    clean = strip_camera_metadata(data)
     assert MAKER.encode() not in clean
     before, after = Image.open(BytesIO(data)), Image.open(BytesIO(clean))
     assert not after.getexif().get_ifd(PLACE)
@@ -35,7 +35,7 @@ def test_place_and_camera_are_gone_and_the_picture_is_the_same(kind: str) -> Non
 
 @pytest.mark.parametrize("kind", ["JPEG", "PNG"])
 def test_which_way_is_up_stays(kind: str) -> None:
-    clean = Image.open(BytesIO(without_traces(photo(kind, turned=SIDEWAYS))))
+    clean = Image.open(BytesIO(strip_camera_metadata(photo(kind, turned=SIDEWAYS))))
     assert clean.getexif()[0x0112] == SIDEWAYS
     upright = ImageOps.exif_transpose(clean)
     assert upright.size == (40, 64)
@@ -46,7 +46,7 @@ def test_the_place_is_blanked_where_parts_cannot_be_left_out(kind: str) -> None:
     data = photo(kind)
     before = Image.open(BytesIO(data))
     assert before.getexif().get_ifd(PLACE)[2] == NORTH_OF
-    clean = without_traces(data)
+    clean = strip_camera_metadata(data)
     after = Image.open(BytesIO(clean))
     assert len(clean) == len(data)
     assert not after.getexif().get_ifd(PLACE)
@@ -63,7 +63,7 @@ def test_city_and_street_are_blanked_in_a_tiff() -> None:
     written = BytesIO()
     Image.effect_noise((64, 40), 80).save(written, "TIFF", tiffinfo=fields)
     assert written.getvalue().count(street) == 3
-    clean = without_traces(written.getvalue())
+    clean = strip_camera_metadata(written.getvalue())
     assert street not in clean
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(written).tobytes()
 
@@ -76,7 +76,7 @@ def test_the_preview_in_a_raw_picture_loses_its_metadata() -> None:
     written = BytesIO()
     Image.effect_noise((64, 40), 80).save(written, "TIFF", tiffinfo=fields)
     data = written.getvalue().replace(b"II*\0", b"IIU\0", 1)
-    clean = without_traces(data)
+    clean = strip_camera_metadata(data)
     at = data.index(preview)
     assert MAKER.encode() not in clean
     assert clean[:at] + clean[at + len(preview) :] == data[:at] + data[at + len(preview) :]
@@ -110,7 +110,7 @@ def test_a_film_keeps_its_title_and_loses_its_place(kind: str, tmp_path: Path) -
     )
     data = path.read_bytes()
     assert "+52.5" in tags_of(path)
-    clean = without_traces(data)
+    clean = strip_camera_metadata(data)
     path.write_bytes(clean)
     assert "+52.5" not in tags_of(path)
     assert ("Harbour" in tags_of(path)) is (kind == "mp4")
@@ -148,23 +148,23 @@ def test_the_way_of_an_action_camera_is_blanked() -> None:
     head = box(b"ftyp", b"mp41", bytes(4))
     samples = box(b"mdat", b"frame", fix, b"frame", fix, b"frame")
     places = [(head + samples).index(fix), (head + samples).rindex(fix)]
-    clean = without_traces(head + samples + box(b"moov", telemetry(places, len(fix))))
+    clean = strip_camera_metadata(head + samples + box(b"moov", telemetry(places, len(fix))))
     assert clean.startswith(head + samples.replace(fix, bytes(len(fix))))
     assert b"trak" not in clean
     in_fragments = head + box(b"moov", telemetry([], 0), box(b"mvex")) + samples
-    assert not cleaned(reader_of(in_fragments), len(in_fragments)).is_sure
+    assert not plan_cleaning(reader_of(in_fragments), len(in_fragments)).is_location_free
 
 
 def test_the_notes_of_a_camera_beside_a_film_are_blanked() -> None:
     note = box(b"meta", bytes(4), box(b"hdlr", bytes(8), b"nrtm"), box(b"xml ", b"<Place/>"))
     film = box(b"ftyp", b"XAVC", bytes(4)) + box(b"mdat", b"frame") + note
-    clean = without_traces(film)
+    clean = strip_camera_metadata(film)
     assert (len(clean), b"frame" in clean, b"Place" in clean) == (len(film), True, False)
 
 
 def test_the_film_in_a_motion_photo_is_blanked() -> None:
     motion = photo("AVIF") + box(b"mpvd", b"ftypmp42 and a place")
-    clean = without_traces(motion)
+    clean = strip_camera_metadata(motion)
     assert b"a place" not in clean
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(BytesIO(motion)).tobytes()
 
@@ -176,14 +176,14 @@ def test_a_picture_that_is_cut_off_loses_its_place_all_the_same(kind: str) -> No
     after = whole.index(MAKER.encode()) + len(MAKER)
     for size in (after, len(whole) - 12, len(whole) - 4):
         assert MAKER.encode() in whole[:size]
-        assert MAKER.encode() not in without_traces(whole[:size])
+        assert MAKER.encode() not in strip_camera_metadata(whole[:size])
 
 
 def test_a_stray_byte_between_the_parts_of_a_picture_keeps_no_place() -> None:
     whole = photo("JPEG")
     at = whole.index(b"\xff\xe1")
     damaged = whole[:at] + b"\0" + whole[at:]
-    clean = without_traces(damaged)
+    clean = strip_camera_metadata(damaged)
     assert MAKER.encode() not in clean
     assert Image.open(BytesIO(clean)).tobytes() == Image.open(BytesIO(damaged)).tobytes()
 
@@ -192,24 +192,27 @@ def test_a_jpeg_xl_picture_loses_its_metadata() -> None:
     head = box(b"JXL ", b"\r\n\x87\n") + box(b"ftyp", b"jxl ", bytes(4), b"jxl ")
     told = box(b"Exif", bytes(4), MAKER.encode()) + box(b"brob", b"xml ", MAKER.encode())
     code = box(b"jxlc", b"\xff\ncode")
-    assert without_traces(head + told + code) == head + code
+    assert strip_camera_metadata(head + told + code) == head + code
 
 
 def test_what_cannot_be_cleaned_is_told() -> None:
     for data in (b"FUJIFILMCCD-RAW 0201", b"RIFF\0\0\0\0WEBPVP8X", photo("AVIF")[:200]):
-        assert tells_place(reader_of(data), len(data))
-    assert cleaned(reader_of(b"text"), 4).is_sure
+        assert may_reveal_location(reader_of(data), len(data))
+    assert plan_cleaning(reader_of(b"text"), 4).is_location_free
 
 
 def test_pieces_are_read_as_one_file() -> None:
     data = os.urandom(50)
     assert (
-        joined([(3, 10), b"new", 4, (20, 50)], reader_of(data)) == data[3:10] + b"new" + bytes(4) + data[20:]
+        join_pieces([(3, 10), b"new", 4, (20, 50)], reader_of(data))
+        == data[3:10] + b"new" + bytes(4) + data[20:]
     )
 
 
 def test_a_film_behind_a_photo_is_left_out() -> None:
-    assert b"ftypmp42 and a place" not in without_traces(photo("JPEG") + b"\0\0\0\x18ftypmp42 and a place")
+    assert b"ftypmp42 and a place" not in strip_camera_metadata(
+        photo("JPEG") + b"\0\0\0\x18ftypmp42 and a place"
+    )
 
 
 def test_what_is_no_picture_stays() -> None:
@@ -221,14 +224,14 @@ def test_what_is_no_picture_stays() -> None:
         b"\x89PNG\r\n\x1a\n" + bytes(range(200)),
         b"RIFF\0\0\0\0WEBPVP8X",
     ):
-        assert without_traces(data) == data
+        assert strip_camera_metadata(data) == data
 
 
 @given(st.integers(0, 4000), st.binary(max_size=8), st.sampled_from(KINDS))
 def test_damaged_pictures_do_no_harm(at: int, damage: bytes, kind: str) -> None:
     data = PHOTOS[kind]
-    without_traces(data[:at] + damage + data[at + len(damage) :])
-    without_traces(data[:at])
+    strip_camera_metadata(data[:at] + damage + data[at + len(damage) :])
+    strip_camera_metadata(data[:at])
 
 
 PHOTOS = {kind: photo(kind) for kind in KINDS}

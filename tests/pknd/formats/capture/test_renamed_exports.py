@@ -5,7 +5,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from pknd.formats.capture.exports.unread import is_archive_or_export
+from pknd.formats.capture.exports.archive_privacy import is_archive_or_export
 
 
 @pytest.mark.parametrize("name", ["chat.docx", "chat.key", "chat.svgz", "chat"])

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.formats.capture.syntax.excerpts import excerpt_of
-from pknd.formats.capture.syntax.transcripts import read_transcript, spoken_excerpt
+from pknd.formats.capture.syntax.transcripts import read_transcript, strip_transcript_markup
 
 Paragraphs = list[tuple[int, str, str | None]]
 ROLLING = """WEBVTT
@@ -114,7 +114,7 @@ def test_the_last_paragraph_takes_the_rest() -> None:
 
 def test_an_old_excerpt_loses_its_times() -> None:
     old = excerpt_of(srt("<i>Good</i> morning", "to all"), "a.srt")
-    assert spoken_excerpt(old, "text/plain") == "Good morning to all"
+    assert strip_transcript_markup(old, "text/plain") == "Good morning to all"
 
 
 @given(

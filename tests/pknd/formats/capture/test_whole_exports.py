@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pknd.formats.capture.exports.conversion import ConversionOutput
-from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.capture.exports.layouts import ExportFolders
 from pknd.formats.capture.parsed_content import CaptureError
 from tests.support import confluence_exports as made
@@ -33,7 +33,7 @@ UNKNOWN: Files = {"New.md": "qqsecret", "New.csv": "qqsecret", "new/page.html": 
 
 def shared(path: Path) -> dict[str, str]:
     """Unfold an export, and return the files that are not kept private."""
-    found = recognise(path)
+    found = detect_export_format(path)
     assert found is not None
     out = ConversionOutput(path.with_name(f"{path.name}-out"), path.name, lambda size: None)
     out.folder.mkdir()
@@ -59,9 +59,9 @@ def test_a_note_beside_a_zipped_space_is_left_out(tmp_path: Path) -> None:
 @pytest.mark.parametrize("files", [*READABLE.values(), made.SLACK], ids=[*READABLE, "slack"])
 def test_an_export_takes_its_folder_and_no_more(tmp_path: Path, files: Files) -> None:
     folder, folders = write_folder(tmp_path / "export", files | UNKNOWN), ExportFolders([tmp_path])
-    assert all(folders.around(str(folder / name)) for name in files | UNKNOWN)
-    assert not folders.around(str(tmp_path / "own.md"))
-    assert not ExportFolders([folder / "new"]).around(str(folder / "new" / "page.html"))
+    assert all(folders.find_export(str(folder / name)) for name in files | UNKNOWN)
+    assert not folders.find_export(str(tmp_path / "own.md"))
+    assert not ExportFolders([folder / "new"]).find_export(str(folder / "new" / "page.html"))
 
 
 @pytest.mark.parametrize(
@@ -83,13 +83,13 @@ def test_an_export_takes_its_folder_and_no_more(tmp_path: Path, files: Files) ->
     ],
 )
 def test_a_stray_file_takes_no_notes(tmp_path: Path, stray: Files) -> None:
-    assert recognise(write_folder(tmp_path, {**stray, "own.md": "Mine"})) is None
-    assert not ExportFolders([tmp_path]).around(str(tmp_path / "own.md"))
+    assert detect_export_format(write_folder(tmp_path, {**stray, "own.md": "Mine"})) is None
+    assert not ExportFolders([tmp_path]).find_export(str(tmp_path / "own.md"))
 
 
 @pytest.mark.parametrize("name", ["AO_187CCC_SIDEBAR_LINK.csv.gz", "content_perm.csv", "attachments/7/8/1"])
 def test_the_first_file_to_be_unpacked_is_known(tmp_path: Path, name: str) -> None:
-    assert ExportFolders([write_folder(tmp_path, {name: "qqsecret"})]).around(str(tmp_path / name))
+    assert ExportFolders([write_folder(tmp_path, {name: "qqsecret"})]).find_export(str(tmp_path / name))
 
 
 @pytest.mark.parametrize("parent", "ab")

@@ -6,20 +6,20 @@ from contextlib import closing
 import pytest
 
 from pknd.formats.embedding.embedder import Embedder
-from pknd.formats.embedding.models import POOLING, fingerprint
-from pknd.formats.hub.download import CONFIG, TOKENIZER, WEIGHTS, ModelError
+from pknd.formats.embedding.models import POOLING_CONFIG, fingerprint
+from pknd.formats.hub.download import CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, ModelError
 from tests.support.models import english_model
 
 
 @pytest.mark.long
 @pytest.mark.needs("model")
 def test_both_spellings_give_one_vector_and_an_unknown_mode_is_refused(tmp_path):
-    for name in (CONFIG, TOKENIZER, WEIGHTS):
+    for name in (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE):
         (tmp_path / name).symlink_to(english_model() / name)
-    (tmp_path / POOLING).parent.mkdir()
+    (tmp_path / POOLING_CONFIG).parent.mkdir()
 
     def vector(**stated):
-        (tmp_path / POOLING).write_text(json.dumps(stated))
+        (tmp_path / POOLING_CONFIG).write_text(json.dumps(stated))
         embedder = Embedder(tmp_path, fingerprint(tmp_path))
         with closing(embedder.worker):
             return embedder.embed([["Leave", "Ask two weeks ahead."]])[0].vector

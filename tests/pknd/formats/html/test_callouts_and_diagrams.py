@@ -10,11 +10,11 @@ from lxml import etree, html
 
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 
 
 def tree(rendered: str) -> html.HtmlElement:
-    return html.fromstring(f"<main>{cleaned(rendered, lambda _: None)}</main>")
+    return html.fromstring(f"<main>{sanitize_html(rendered, lambda _: None)}</main>")
 
 
 def words(element: html.HtmlElement) -> str:
@@ -72,7 +72,7 @@ async def test_diagrams_become_pictures_and_a_broken_one_keeps_its_source() -> N
     text = "".join(f"```mermaid\n{one}\n```\n" for one in sources)
     renderer = Renderer(seconds=30)
     try:
-        page = tree(await renderer.markdown(f'{text}\n<img src="data:image/svg+xml;base64,AAAA">'))
+        page = tree(await renderer.render_markdown(f'{text}\n<img src="data:image/svg+xml;base64,AAAA">'))
     finally:
         await renderer.close()
     flow, sequence, plain, linked = (b64decode(one.partition(",")[2]) for one in page.xpath("//img/@src"))

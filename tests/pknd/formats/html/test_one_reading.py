@@ -11,7 +11,7 @@ import pytest
 
 from pkn_protocol.text.headings import find_headings
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.syntax.at_signs import at_signs
+from pknd.formats.capture.syntax.at_signs import find_at_signs
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.rendering import markdown_html
 from tests.support.markdown_reading import captured, shown
@@ -63,7 +63,9 @@ def check(text: str, chance: Random) -> None:
     for saved in (*(text.replace("\n", end) for end in LINE_ENDS), f"\ufeff{mixed}"):
         assert captured(saved) == (links, set(re.findall(r"#(tag\w+)", prose))), saved
         shared = without_comments(saved)
-        assert {shared[at:].split()[0] for at in at_signs(shared)} == set(re.findall(r"@\w+", prose)), saved
+        assert {shared[at:].split()[0] for at in find_at_signs(shared)} == set(re.findall(r"@\w+", prose)), (
+            saved
+        )
 
 
 @sizes("texts", 150, 5000)
@@ -135,7 +137,7 @@ def test_a_long_unfinished_line_is_read_to_its_end(opening: str, filler: str) ->
 def test_deep_lists_do_not_multiply_the_work_on_a_line(line: str) -> None:
     def calls(depth: int) -> int:
         with Profile() as profile:
-            at_signs(f"{'- ' * depth}`a`\n{line * 2000}@anna")
+            find_at_signs(f"{'- ' * depth}`a`\n{line * 2000}@anna")
         return sum(entry.callcount for entry in profile.getstats())
 
     assert calls(59) < 2 * calls(1)

@@ -6,11 +6,11 @@ import pytest
 from lxml import html
 
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 
 
 def page(text: str) -> html.HtmlElement:
-    return html.fromstring(f"<div>{cleaned(markdown_html(text), lambda _: None)}</div>")
+    return html.fromstring(f"<div>{sanitize_html(markdown_html(text), lambda _: None)}</div>")
 
 
 @pytest.mark.parametrize(

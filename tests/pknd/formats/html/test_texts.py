@@ -9,14 +9,14 @@ from hypothesis import strategies as st
 from pkn_protocol.control.items import Linked
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.rendering import markdown_html
-from pknd.formats.html.texts import cleaned
+from pknd.formats.html.sanitizer import sanitize_html
 from pknd.library.links.resolved import Links
 
 LINKED = {"stall.md": "/items/stall", "smoke.png": "/items/smoke", "[[Nest boxes|boxes]]": "/items/boxes"}
 
 
 def shown(text: str, title: str | None = None) -> str:
-    return str(cleaned(markdown_html(text, title or ""), LINKED.get))
+    return str(sanitize_html(markdown_html(text, title or ""), LINKED.get))
 
 
 def test_links_lead_to_the_items_they_mean() -> None:
@@ -78,7 +78,7 @@ def test_embedded_items_are_players_or_links() -> None:
         {"[[call.mp3]]": "call", "map.pdf": "map"},
     )
     text = '![[call.mp3]] ![](pkn:clip) ![](map.pdf) <video autoplay src="https://example.org/a.mp4"></video>'
-    page = cleaned(links.rewrite_html(markdown_html(text)), links.find_url)
+    page = sanitize_html(links.rewrite_html(markdown_html(text)), links.find_url)
     assert '<audio src="/items/call/content"' in page and '<video src="/items/clip/content"' in page
     assert '<a href="/items/map"' in page and ">map.pdf</a>" in page
     assert not re.search("<img|autoplay|example", page)
@@ -111,7 +111,7 @@ def test_a_heading_that_repeats_the_title_is_shown_once() -> None:
     ],
 )
 def test_nothing_of_others_runs_or_dresses_up_as_the_page(text: str) -> None:
-    for page in (shown(text), str(cleaned(text, LINKED.get))):
+    for page in (shown(text), str(sanitize_html(text, LINKED.get))):
         tags = "".join(re.findall(r"<[^>]*>", page))
         assert not re.search(r"<(script|iframe|form|button|svg|style|link)\b", tags)
         assert not re.search(r"\bon\w+=|javascript:|style=|class=\"(?!hl-|wide)", tags)
@@ -119,7 +119,7 @@ def test_nothing_of_others_runs_or_dresses_up_as_the_page(text: str) -> None:
 
 @given(st.text(st.sampled_from("<>&\"'=[]()!`$*_#|-\n\\ abimgsrcxhref:/"), max_size=200))
 def test_no_text_calls_anybody(text: str) -> None:
-    for page in (shown(text), str(cleaned(text, LINKED.get))):
+    for page in (shown(text), str(sanitize_html(text, LINKED.get))):
         for source in re.findall(r"<[^>]*\bsrc=\"([^\"]*)\"", page):
             assert source.startswith("/items/")
 
@@ -129,8 +129,8 @@ async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
     renderer, patient = Renderer(seconds=0.3), Renderer(seconds=60)
     slow = "- *a*\n" * 500_000 + "\n<script>"
     try:
-        assert "&lt;script&gt;" in await renderer.markdown(slow)
-        assert "<em>well</em>" in await patient.markdown("All is *well* again.")
+        assert "&lt;script&gt;" in await renderer.render_markdown(slow)
+        assert "<em>well</em>" in await patient.render_markdown("All is *well* again.")
     finally:
         await renderer.close()
         await patient.close()

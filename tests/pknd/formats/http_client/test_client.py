@@ -13,7 +13,7 @@ import pytest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.text.encodings import decode_html
 from pknd.base.places import Place, place_of_host, place_of_ip
-from pknd.formats.http_client.client import HttpClient, Limits, Validators
+from pknd.formats.http_client.client import FetchLimits, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.site import Loopback, Site, redirect, serving, told
 
@@ -35,7 +35,7 @@ async def site() -> AsyncIterator[Site]:
 
 async def failure(client: HttpClient, address: str, **limits: float) -> FetchError:
     with pytest.raises(FetchError) as raised:
-        await client.fetch(address, types=["text/html"], limits=Limits(**limits))  # type: ignore[arg-type]
+        await client.fetch(address, types=["text/html"], limits=FetchLimits(**limits))  # type: ignore[arg-type]
     return raised.value
 
 
@@ -109,7 +109,7 @@ async def test_hostile_bodies_end_at_the_limits(site: Site) -> None:
     codes = {}
     for path in site.answers:
         seconds = 0.3 if path == "/slow" else 20
-        codes[path] = (await failure(CLIENT, site.url(path), most_bytes=1 << 20, seconds=seconds)).code
+        codes[path] = (await failure(CLIENT, site.url(path), max_bytes=1 << 20, seconds=seconds)).code
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert codes == {

@@ -14,7 +14,7 @@ import pytest
 from aiohttp.abc import ResolveResult
 
 from pknd.base.places import Place
-from pknd.formats.http_client.authorities import verifying_context
+from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.client import HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.harness import Node, running
@@ -63,9 +63,9 @@ async def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[
     monkeypatch.setenv("SSL_CERT_FILE", str(file))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(file)
-    verifying_context.cache_clear()
+    verifying_tls_context.cache_clear()
     yield context
-    verifying_context.cache_clear()
+    verifying_tls_context.cache_clear()
 
 
 async def test_the_systems_proxy_is_used(proxy: Site, site: Site, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
-from pknd.formats.capture.files.media_types import media_type
+from pknd.formats.capture.files.media_types import detect_media_type
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
-from pknd.formats.missing_text import Problem
+from pknd.formats.missing_text import ExtractionProblem
 from tests.support.documents import (
     DATED,
     MAKERS,
@@ -42,13 +42,16 @@ def reader() -> Iterator[MediaReader]:
 
 
 def read(reader: MediaReader, suffix: str, data: bytes) -> Facts:
-    return reader.document(DOCUMENT_BY_SUFFIX[suffix], reader_of(data), len(data))
+    return reader.read_document(DOCUMENT_BY_SUFFIX[suffix], reader_of(data), len(data))
 
 
 @pytest.mark.parametrize("suffix", DOCUMENT_BY_SUFFIX)
 def test_each_format_gives_text_title_and_date(reader: MediaReader, suffix: str) -> None:
     data = MAKERS[suffix]("Gewächshaus and shed")
-    assert media_type(data, "a" + suffix.upper(), whole=True) == DOCUMENT_BY_SUFFIX[suffix].media_type
+    assert (
+        detect_media_type(data, "a" + suffix.upper(), is_complete=True)
+        == DOCUMENT_BY_SUFFIX[suffix].media_type
+    )
     found = read(reader, suffix, data)
     assert (found.text, found.title, found.dated, found.problem) == (
         "Gewächshaus and shed",
@@ -88,7 +91,7 @@ def test_late_imports_work_when_confined_or_are_reported(tmp_path: Path) -> None
     (tmp_path / "library.py").write_text("def late():\n    import colorsys\n    print('works')\n")
     program = (
         "import codecs, library; from pknd.formats.media import preloading, process;"
-        "preloading.preload_and_confine(process.MEMORY_BYTES, print);"
+        "preloading.preload_and_confine(process.MAX_MEMORY_BYTES, print);"
         "codecs.lookup('charmap'); library.late(); __import__('wave')"
     )
     done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, check=False)
@@ -106,13 +109,13 @@ def test_missing_text_has_a_reason(reader: MediaReader) -> None:
         "META-INF/encryption.xml": xml('<CipherReference URI="book/part%201.html"/>'),
     }
     for suffix, data, problem in (
-        (".pdf", pdf(""), Problem.SCAN),
-        (".pdf", b"%PDF-1.7\n", Problem.DAMAGED),
-        (".docx", docx(""), Problem.EMPTY),
-        (".docx", docx("text")[:100], Problem.DAMAGED),
-        (".xlsx", b"\xd0\xcf\x11\xe0" + bytes(600), Problem.ENCRYPTED),
-        (".odt", odf("text", locked), Problem.ENCRYPTED),
-        (".epub", epub("text", locked), Problem.ENCRYPTED),
+        (".pdf", pdf(""), ExtractionProblem.SCAN),
+        (".pdf", b"%PDF-1.7\n", ExtractionProblem.DAMAGED),
+        (".docx", docx(""), ExtractionProblem.EMPTY),
+        (".docx", docx("text")[:100], ExtractionProblem.DAMAGED),
+        (".xlsx", b"\xd0\xcf\x11\xe0" + bytes(600), ExtractionProblem.ENCRYPTED),
+        (".odt", odf("text", locked), ExtractionProblem.ENCRYPTED),
+        (".epub", epub("text", locked), ExtractionProblem.ENCRYPTED),
     ):
         found = read(reader, suffix, data)
         assert (found.text, found.problem) == ("", problem)
@@ -120,10 +123,10 @@ def test_missing_text_has_a_reason(reader: MediaReader) -> None:
 
 def test_a_document_beyond_the_limits_gives_its_beginning(reader: MediaReader) -> None:
     found = read(reader, ".docx", docx("word " * 2**20))
-    assert (len(found.text), found.problem) == (4 * 2**20, Problem.TOO_LARGE)
+    assert (len(found.text), found.problem) == (4 * 2**20, ExtractionProblem.TOO_LARGE)
     again = xml('<item id="a" href="part%201.html"/>' + '<itemref idref="a"/>' * 300)
     found = read(reader, ".epub", epub(f"word<style>{'x' * 2**20}</style>", {"book/book.opf": again}))
-    assert found.text.startswith("word") and found.problem is Problem.TOO_LARGE
+    assert found.text.startswith("word") and found.problem is ExtractionProblem.TOO_LARGE
 
 
 def test_entities_bring_no_file_into_the_text(reader: MediaReader, tmp_path: Path) -> None:
@@ -140,17 +143,19 @@ def test_damage_gives_text_or_a_reason_and_ends_no_process(reader: MediaReader, 
         found = read(
             reader, suffix, whole[:at] + chance.randbytes(2) + whole[at + chance.choice((2, 2, 40)) :]
         )
-        assert (found.text or found.problem) and found.problem is not Problem.READER
+        assert (found.text or found.problem) and found.problem is not ExtractionProblem.READER
 
 
 @pytest.mark.slow
 def test_the_content_tells_the_type_when_the_suffix_is_wrong() -> None:
     for name in ("shed.png", "shed.pdf", "shed"):
-        assert media_type(photo("JPEG"), name, whole=True) == "image/jpeg"
-    assert media_type(xlsx("seed"), "costs", whole=True) == DOCUMENT_BY_SUFFIX[".xlsx"].media_type
-    assert media_type(zipped({"a": "b"}), "things", whole=True) == "application/zip"
+        assert detect_media_type(photo("JPEG"), name, is_complete=True) == "image/jpeg"
+    assert (
+        detect_media_type(xlsx("seed"), "costs", is_complete=True) == DOCUMENT_BY_SUFFIX[".xlsx"].media_type
+    )
+    assert detect_media_type(zipped({"a": "b"}), "things", is_complete=True) == "application/zip"
 
 
 def test_an_mp3_without_tags_is_a_recording_at_any_sample_rate() -> None:
     for frame in (b"\xff\xfb\x90\x64", b"\xff\xf3\x38\xc4", b"\xff\xe3\x18\xc4"):
-        assert media_type(frame + bytes(500), "Talk.MP3", whole=True) == "audio/mpeg"
+        assert detect_media_type(frame + bytes(500), "Talk.MP3", is_complete=True) == "audio/mpeg"

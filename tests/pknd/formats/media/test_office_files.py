@@ -10,8 +10,8 @@ from lxml import html
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.html.csv_tables import csv_table
-from pknd.formats.media.documents.number_formats import shown_number
-from pknd.formats.media.facts import Facts, Hidden
+from pknd.formats.media.documents.number_formats import format_number
+from pknd.formats.media.facts import Facts, HiddenContent
 from pknd.formats.media.reader import MediaReader
 from tests.support.documents import handbook, odf, paragraph, related, xml, zipped
 
@@ -46,7 +46,7 @@ def reader() -> Iterator[MediaReader]:
 
 def read(reader: MediaReader, suffix: str, data: bytes) -> tuple[Facts, Facts]:
     asked = DOCUMENT_BY_SUFFIX[suffix], reader_of(data), len(data)
-    return reader.document(*asked), reader.layout(*asked)
+    return reader.read_document(*asked), reader.read_layout(*asked)
 
 
 def rows(markup: str | None) -> list[list[str]]:
@@ -62,7 +62,7 @@ def test_a_text_keeps_its_numbers_and_columns_and_loses_what_is_hidden(
     reader: MediaReader, suffix: str, data: bytes
 ) -> None:
     found, layout = read(reader, suffix, data)
-    assert (found.text, found.hidden) == (RULES, (Hidden.TEXT, Hidden.DELETIONS))
+    assert (found.text, found.hidden) == (RULES, (HiddenContent.TEXT, HiddenContent.DELETIONS))
     assert "qq" not in layout.html
     for part in (
         "<h1>Rules</h1>",
@@ -72,7 +72,7 @@ def test_a_text_keeps_its_numbers_and_columns_and_loses_what_is_hidden(
         'colspan="2"',
     ):
         assert part in layout.html
-    assert [reader.picture(one, reader_of(data), len(data)) for one in layout.pictures] == [b"PNG"]
+    assert [reader.extract_picture(one, reader_of(data), len(data)) for one in layout.pictures] == [b"PNG"]
 
 
 def test_a_workbook_shows_visible_cells_in_their_columns(reader: MediaReader) -> None:
@@ -99,7 +99,12 @@ def test_a_workbook_shows_visible_cells_in_their_columns(reader: MediaReader) ->
     }
     found, layout = read(reader, ".xlsx", zipped(parts))
     assert found.text == "Plan\n\nDay | Loss\n\n1904-01-01\n\n| 7\n\nAll"
-    assert found.hidden == (Hidden.SHEETS, Hidden.ROWS, Hidden.COLUMNS, Hidden.CELLS)
+    assert found.hidden == (
+        HiddenContent.SHEETS,
+        HiddenContent.ROWS,
+        HiddenContent.COLUMNS,
+        HiddenContent.CELLS,
+    )
     assert rows(layout.html) == [["Day", "Loss"], ["1904-01-01", ""], ["", "7"], ["All"]]
 
     text = "<table-cell><p>{}</p></table-cell>".format
@@ -113,7 +118,7 @@ def test_a_workbook_shows_visible_cells_in_their_columns(reader: MediaReader) ->
     )
     found, layout = read(reader, ".ods", odf("", {"mimetype": "a.spreadsheet"}, body))
     assert found.text == "Plan" + "\n\na | 9:30" * 1200
-    assert found.hidden == (Hidden.SHEETS, Hidden.ROWS, Hidden.COLUMNS)
+    assert found.hidden == (HiddenContent.SHEETS, HiddenContent.ROWS, HiddenContent.COLUMNS)
     assert len(rows(layout.html)) == 1000 and "the first 1,000 of 1,200 rows" in layout.html
 
 
@@ -131,7 +136,11 @@ def test_hidden_slides_are_left_out(reader: MediaReader) -> None:
         '<page style-name="H"><p>qq</p></page></body>'
     )
     for found, layout in (read(reader, ".pptx", zipped(slides)), read(reader, ".odp", odf("", {}, pages))):
-        assert (found.text, found.hidden, rows(layout.html)) == ("| Ida", (Hidden.SLIDES,), [["", "Ida"]])
+        assert (found.text, found.hidden, rows(layout.html)) == (
+            "| Ida",
+            (HiddenContent.SLIDES,),
+            [["", "Ida"]],
+        )
 
 
 def test_rarer_ways_to_hide(reader: MediaReader) -> None:
@@ -179,10 +188,20 @@ def test_rarer_ways_to_hide(reader: MediaReader) -> None:
     rtf = rb"""{\rtf1 Pay{\chftn{\*\footnote\pard\plain In euros.\par}}{\v x{\footnote\plain qq}} now\par
 \trowd\cellx900\cellx1800\intbl A\cell B\cell\row\trowd\trleft900\cellx1800\intbl b\cell\row}"""
     for suffix, data, text, hidden in (
-        (".docx", zipped(word), "Area in m².\n\n| a \\| b", (Hidden.ROWS, Hidden.CELLS, Hidden.TEXT)),
-        (".pptx", zipped(slides), "1/2", (Hidden.TEXT,)),
-        (".ods", odf("", {"mimetype": "a.spreadsheet"}, sheet), "Plan\n\n7", (Hidden.ROWS, Hidden.CELLS)),
-        (".rtf", rtf, "Pay[1] now\n\nA | B\n\n| b\n\n[1] In euros.", (Hidden.TEXT,)),
+        (
+            ".docx",
+            zipped(word),
+            "Area in m².\n\n| a \\| b",
+            (HiddenContent.ROWS, HiddenContent.CELLS, HiddenContent.TEXT),
+        ),
+        (".pptx", zipped(slides), "1/2", (HiddenContent.TEXT,)),
+        (
+            ".ods",
+            odf("", {"mimetype": "a.spreadsheet"}, sheet),
+            "Plan\n\n7",
+            (HiddenContent.ROWS, HiddenContent.CELLS),
+        ),
+        (".rtf", rtf, "Pay[1] now\n\nA | B\n\n| b\n\n[1] In euros.", (HiddenContent.TEXT,)),
     ):
         found, layout = read(reader, suffix, data)
         assert (found.text, found.hidden, found.problem) == (text, hidden, None)
@@ -218,7 +237,7 @@ def test_numbers_read_as_their_formats_show_them() -> None:
         (45356, "d/m/bbbb bb", "5/3/2567 67"),
         (1e300, "yyyy", "1E+300"),
     ):
-        assert shown_number(value, code) == text
+        assert format_number(value, code) == text
 
 
 def test_a_csv_file_is_a_table_with_any_separator() -> None:

@@ -12,9 +12,9 @@ from PIL import Image
 
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.lost_words import lost_words
-from pknd.formats.media.documents.word import SIMPLER
+from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
 from pknd.formats.media.pages import pandoc
-from pknd.formats.media.pages.converter import ConvertedPage, PageConverter, syntax_of
+from pknd.formats.media.pages.converter import ConvertedPage, PageConverter, detect_syntax
 from pknd.formats.media.reader import MediaReader
 from tests.support.documents import odf, said, word_file
 
@@ -28,7 +28,7 @@ def convert(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Convert]:
 
     def converted(suffix: str, data: bytes) -> ConvertedPage:
         (path := folder / f"file{suffix}").write_bytes(data)
-        return PageConverter(reader).page(path, syntax_of(path) or "", capture_file(path))
+        return PageConverter(reader).convert(path, detect_syntax(path) or "", capture_file(path))
 
     yield converted
     reader.close()
@@ -69,7 +69,7 @@ def test_the_words_of_fields_ruby_and_shapes_stay(convert: Convert) -> None:
         ('<w:r><w:t>a</w:t><w:cr/><w:t>b</w:t><w:br w:type="page"/><w:t>c</w:t></w:r>', "a  \nb c"),
         (f"<w:r><w:pict><v:oval><w:txbxContent>{said('Go')}</w:txbxContent></v:oval></w:pict></w:r>", "Go"),
         ('<w:r><w:pict><v:shape><v:textpath string="Sale"/></v:shape></w:pict></w:r>', "Sale"),
-        (f"{run('7 of ')}<w:unknown>{run('7')}</w:unknown>", f"{SIMPLER}\n\n7 of 7"),
+        (f"{run('7 of ')}<w:unknown>{run('7')}</w:unknown>", f"{SIMPLE_LAYOUT_NOTICE}\n\n7 of 7"),
     ):
         page = convert(".docx", word_file(f"<w:p>{content}</w:p>"))
         assert ((page.parsed.text or "").partition("\n\n*Made from")[0], page.losses.words) == (text, ())
@@ -114,7 +114,7 @@ def test_a_picture_under_a_shape_is_named(convert: Convert) -> None:
         ("<anchor><wsp><spPr><noFill/></spPr></wsp></anchor>", ()),
     ):
         body = drawn(blip) + said("Words") * 9 + drawn(blip) + drawn(shape)
-        assert convert(".docx", word_file(body, png)).losses.covered == covered
+        assert convert(".docx", word_file(body, png)).losses.covered_pictures == covered
     for suffix, data in (
         (".odt", odf("", png, f"<body><p>{frame}<custom-shape/></p></body>")),
         (".rtf", rb"{\rtf1{\shp{\*\shpinst}}{\pict\pngblip %b}}" % png["a.png"].hex().encode()),
@@ -171,4 +171,4 @@ def test_pandoc_is_found_where_windows_installs_it(tmp_path: Path, monkeypatch: 
     (tmp_path / "Pandoc").symlink_to(Path(shutil.which("pandoc") or "").parent)
     monkeypatch.setenv("LOCALAPPDATA", str(tmp_path))
     monkeypatch.setenv("PATH", "")
-    assert r"\(x\)" in pandoc.Pandoc().html(":math:`x`", "rst", tmp_path)
+    assert r"\(x\)" in pandoc.Pandoc().to_html(":math:`x`", "rst", tmp_path)

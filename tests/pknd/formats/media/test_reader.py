@@ -33,7 +33,7 @@ def part_of(data: bytes) -> Callable[[int, int], bytes]:
 
 
 def facts(reader: MediaReader, media_type: str, data: bytes) -> Facts | None:
-    return reader.facts(media_type, part_of(data), len(data))
+    return reader.read_facts(media_type, part_of(data), len(data))
 
 
 @pytest.mark.parametrize("kind", ["JPEG", "PNG", "WEBP", "AVIF"])
@@ -73,7 +73,7 @@ def test_the_text_of_a_pdf_is_read(reader: MediaReader) -> None:
 
 def test_a_small_picture_is_upright(reader: MediaReader) -> None:
     data = photo("JPEG", turned=SIDEWAYS, size=(1200, 800))
-    small = reader.small_picture("image/jpeg", part_of(data), len(data), most=300)
+    small = reader.make_thumbnail("image/jpeg", part_of(data), len(data), max_side=300)
     assert small is not None
     assert Image.open(BytesIO(small)).size == (200, 300)
 
@@ -102,7 +102,7 @@ def test_a_file_that_wants_more_memory_than_there_is_cannot_be_read(reader: Medi
 
 
 def kill(reader: MediaReader) -> None:
-    if (process := reader.process) is not None:
+    if (process := reader.pid) is not None:
         os.kill(process, signal.SIGKILL)
 
 
@@ -110,7 +110,7 @@ def kill(reader: MediaReader) -> None:
 def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     data = photo("PNG")
     assert facts(reader, "image/png", data) is not None
-    first = reader.process
+    first = reader.pid
     assert first is not None
 
     def dies(at: int, count: int) -> bytes:
@@ -118,25 +118,25 @@ def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
         return data[at : at + count]
 
     def dies_once(at: int, count: int) -> bytes:
-        if reader.process == first:
+        if reader.pid == first:
             kill(reader)
         return data[at : at + count]
 
-    assert reader.facts("image/png", dies_once, len(data)) == Facts(width=64, height=40)
-    assert reader.facts("image/png", dies, len(data)) is None
+    assert reader.read_facts("image/png", dies_once, len(data)) == Facts(width=64, height=40)
+    assert reader.read_facts("image/png", dies, len(data)) is None
     assert facts(reader, "image/png", data) is not None
-    assert reader.process != first
+    assert reader.pid != first
     # One that died while nothing was asked costs nothing at all.
-    os.kill(reader.process or 0, signal.SIGKILL)
+    os.kill(reader.pid or 0, signal.SIGKILL)
     assert facts(reader, "image/png", data) is not None
 
 
 @pytest.mark.slow
 def test_the_process_can_open_neither_files_nor_sockets(reader: MediaReader) -> None:
     facts(reader, "image/png", photo("PNG"))
-    limits = Path(f"/proc/{reader.process}/limits")
+    limits = Path(f"/proc/{reader.pid}/limits")
     if not limits.exists():
         pytest.skip("limits can be read on Linux alone")
     [line] = [line for line in limits.read_text().splitlines() if line.startswith("Max open files")]
     assert line.split()[3:5] == ["0", "0"]
-    assert Path(f"/proc/{reader.process}/environ").read_bytes() == b""
+    assert Path(f"/proc/{reader.pid}/environ").read_bytes() == b""

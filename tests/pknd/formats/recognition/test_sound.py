@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.recognition.programs import FileFailed, NoSound, Runner
-from pknd.formats.recognition.sound import COUNT_BYTES, RATE, windows
+from pknd.formats.recognition.programs import NoSound, ProgramRunner, RecognitionFailed
+from pknd.formats.recognition.sound import SAMPLE_COUNT_BYTES, SAMPLE_RATE, transcribe_windows
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("speech")]
 SOURCES = ("color=s=16x16:r=30", "sine=400:r=16000", "sine=900:r=16000", "anullsrc")
@@ -28,12 +28,19 @@ def heard(
     data: bytes, start: int = 0, stop: int | None = None, left_out: Callable[[str], None] = pytest.fail
 ) -> tuple[int, set[int]]:
     """Return the seconds and the pitches of the sound."""
-    found = windows(
-        Runner(), "ffmpeg", reader_of(data), len(data), start, stop, (b"\x7f" * COUNT_BYTES).__add__, left_out
+    found = transcribe_windows(
+        ProgramRunner(),
+        "ffmpeg",
+        reader_of(data),
+        len(data),
+        start,
+        stop,
+        (b"\x7f" * SAMPLE_COUNT_BYTES).__add__,
+        left_out,
     )
     samples = np.frombuffer(b"".join(sound for *_, sound in found), "<i2")
-    levels = np.abs(np.fft.rfft(samples[RATE : 2 * RATE])) / RATE
-    return round(len(samples) / RATE), {pitch for pitch in (400, 900) if levels[pitch] > 200}
+    levels = np.abs(np.fft.rfft(samples[SAMPLE_RATE : 2 * SAMPLE_RATE])) / SAMPLE_RATE
+    return round(len(samples) / SAMPLE_RATE), {pitch for pitch in (400, 900) if levels[pitch] > 200}
 
 
 @pytest.mark.parametrize(
@@ -64,15 +71,19 @@ def test_a_track_without_a_decoder_spares_the_first(tmp_path: Path) -> None:
 
 def test_another_failure_costs_no_track(tmp_path: Path) -> None:
     def hear(samples: bytes) -> bytes:
-        raise FileFailed("it takes too long")
+        raise RecognitionFailed("it takes too long")
 
     data = film(tmp_path / "call.mkv", "-map 1 -map 2")
-    with pytest.raises(FileFailed, match="too long"):
-        next(windows(Runner(), "ffmpeg", reader_of(data), len(data), 0, None, hear, pytest.fail))
+    with pytest.raises(RecognitionFailed, match="too long"):
+        next(
+            transcribe_windows(
+                ProgramRunner(), "ffmpeg", reader_of(data), len(data), 0, None, hear, pytest.fail
+            )
+        )
 
 
 def test_silence_is_told_from_a_film_without_sound(tmp_path: Path) -> None:
-    with pytest.raises(FileFailed, match="silent"):
+    with pytest.raises(RecognitionFailed, match="silent"):
         heard(film(tmp_path / "silent.mp4", "-map 3"))
     with pytest.raises(NoSound):
         heard(film(tmp_path / "mute.mp4", ""))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.formats.recognition.sound import RATE
-from pknd.formats.recognition.timestamps import MAX_TOKENS, finished
+from pknd.formats.recognition.sound import SAMPLE_RATE
+from pknd.formats.recognition.timestamps import MAX_TOKENS, measure_finished_part
 
 FAST = " w" * (MAX_TOKENS - 2)
 
@@ -29,5 +29,5 @@ FAST = " w" * (MAX_TOKENS - 2)
 def test_the_next_window_begins_where_the_words_end(said, seconds, kept, done):
     tokens = said.split()
     ticks = [-1 if one.isalpha() else round(float(one) * 50) for one in tokens]
-    count, samples = finished(ticks, seconds * RATE)
-    assert ([*filter(str.isalpha, tokens[:count])], samples) == (kept.split(), round(done * RATE))
+    count, samples = measure_finished_part(ticks, seconds * SAMPLE_RATE)
+    assert ([*filter(str.isalpha, tokens[:count])], samples) == (kept.split(), round(done * SAMPLE_RATE))

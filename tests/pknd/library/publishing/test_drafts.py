@@ -7,7 +7,7 @@ import pytest
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ItemKind, ParsedContent
 from pknd.library.publishing.analysis import analyse_items
 from pknd.library.publishing.drafts import analysed_part, analysis_input_of, item_body
 
@@ -32,6 +32,6 @@ def test_a_reader_of_record_and_text_makes_the_same_sketch(title: str, text: str
 
 
 def test_a_very_long_text_is_read_up_to_a_whole_code_point() -> None:
-    text = "я" * (ANALYSED_TEXT_BYTES // 2 - 1) + "x" + "я" * 5
-    assert len(analysed_part(text).encode()) == ANALYSED_TEXT_BYTES - 1
+    text = "я" * (MAX_ANALYSED_BYTES // 2 - 1) + "x" + "я" * 5
+    assert len(analysed_part(text).encode()) == MAX_ANALYSED_BYTES - 1
     assert analysed_part("short") == "short"

@@ -23,8 +23,8 @@ from pkn_protocol.control.recognition import (
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.base.errors import DomainError
-from pknd.formats.recognition.programs import FileFailed
-from pknd.formats.recognition.steps import Step
+from pknd.formats.recognition.programs import RecognitionFailed
+from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.recognition.writing import replace_words, write_words
 from pknd.storage.store.records.recognised import stored_words
@@ -216,10 +216,10 @@ async def test_no_file_is_offered_that_a_request_would_refuse(tmp_path, english)
 
 
 async def test_a_failure_within_an_earlier_paragraph_of_speech_keeps_it(tmp_path):
-    async def steps(start: int, stop: int | None) -> AsyncGenerator[Step, None]:
-        yield Step([Paragraph(0, "New first")], 20, None)
-        yield Step([Paragraph(20, "New second")], 35, None)
-        raise FileFailed("it takes too long")
+    async def steps(start: int, stop: int | None) -> AsyncGenerator[RecognitionStep, None]:
+        yield RecognitionStep([Paragraph(0, "New first")], 20, None)
+        yield RecognitionStep([Paragraph(20, "New second")], 35, None)
+        raise RecognitionFailed("it takes too long")
 
     async with (anna := Inside("Anna", tmp_path)).running() as daemon:
         item = await publish(anna, recording(tmp_path), "private")
@@ -229,7 +229,7 @@ async def test_a_failure_within_an_earlier_paragraph_of_speech_keeps_it(tmp_path
         held = anna.env.store.read_blocking(lambda db: current_version(db, parse_cid(item)))
         assert held is not None
         old = anna.env.store.read_blocking(lambda db: stored_words(db, held.record))
-        with pytest.raises(FileFailed):
+        with pytest.raises(RecognitionFailed):
             await replace_words(daemon.library.publisher, held.record, old, 1, steps, pytest.fail)
         await settle()
         assert await words(anna, item) == ["New first", "New second", "Old last"]
@@ -318,10 +318,10 @@ async def test_earlier_words_stay_where_none_are_found_and_behind_a_failure(tmp_
 
 
 async def test_a_gap_that_a_better_reading_fills_is_gone_despite_a_later_correction(tmp_path):
-    async def steps() -> AsyncIterator[Step]:
-        yield Step([], 2000, None, "page 1 is illegible")
+    async def steps() -> AsyncIterator[RecognitionStep]:
+        yield RecognitionStep([], 2000, None, "page 1 is illegible")
         for number in range(2, 9):
-            yield Step(
+            yield RecognitionStep(
                 [Paragraph(1000 * number, f"Page{number} {'word ' * 590}")], 1000 * number + 1000, None
             )
 

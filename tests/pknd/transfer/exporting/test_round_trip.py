@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 import pkn_client
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.syntax.links import found_links
+from pknd.formats.capture.syntax.links import find_links
 from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import ItemFilter, list_items, stored_versions
@@ -132,7 +132,7 @@ async def everything(one: Inside) -> Counter[tuple[object, ...]]:
 
 def without_targets(text: str) -> str:
     parts, at = [], 0
-    for link in found_links(text):
+    for link in find_links(text):
         parts.append(text[at : link.begin])
         at = link.end
     return "_".join([*parts, text[at:]])

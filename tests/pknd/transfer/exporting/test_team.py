@@ -16,7 +16,7 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.base.errors import DomainError
-from pknd.formats.capture.exports.team_index import read_index
+from pknd.formats.capture.exports.team_index import decode_index
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 from tests.support.machines import befriend
@@ -151,9 +151,9 @@ def test_a_damaged_index_is_refused(path, more):
         return json.dumps({"team": "t", "name": "t", "files": files, "folders": {}}).encode()
 
     file = {"item": "i", "fields": {"title": "A", "kind": "page", "audience": ""}}
-    assert read_index(index({"a.md": file}), "out").files
+    assert decode_index(index({"a.md": file}), "out").files
     with pytest.raises(DomainError, match="out is damaged"):
-        read_index(index({path: file | more}), "out")
+        decode_index(index({path: file | more}), "out")
 
 
 async def text_of(person, ref):

@@ -29,7 +29,7 @@ def reader() -> Iterator[FeedReader]:
 
 def entry_of(reader: FeedReader, fields: str) -> FeedEntry:
     item = f'<item xmlns:media="http://search.yahoo.com/mrss/"><link>/e/1</link>{fields}</item>'
-    facts = reader.feed(rss(item), "http://w.example/feed", "text/xml")
+    facts = reader.read_feed(rss(item), "http://w.example/feed", "text/xml")
     assert facts is not None
     return facts.entries[0]
 
@@ -94,7 +94,7 @@ def test_media_speak_only_for_an_entry_without_words(reader: FeedReader) -> None
 def test_json_with_other_types_is_read(reader: FeedReader) -> None:
     items = [{"id": 1, "title": "Gull", "author": "Ann", "tags": "sea", "attachments": [None]}]
     data = json.dumps({"version": "http://jsonfeed.org/version/1", "items": items}).encode()
-    facts = reader.feed(data, "http://w.example/", "text/plain")
+    facts = reader.read_feed(data, "http://w.example/", "text/plain")
     assert facts is not None
     assert [(one.author, one.tags) for one in facts.entries] == [("Ann", ("sea",))]
 
@@ -103,7 +103,7 @@ def test_a_list_that_is_no_xml_keeps_every_feed(reader: FeedReader) -> None:
     text = """<opml><body><outline text="Sea">
         <outline text="The "big" one" description="<a href="x">y</a><br/>" XMLURL='http://a/?x&copy=1'/>
         </outline><!-- <outline xmlUrl="http://old/"/> --><outline text="Caf&eacute;" xmlUrl="feed://b/"/>"""
-    assert reader.feeds_in(text.encode()) == [
+    assert reader.read_opml(text.encode()) == [
         ListedFeed("http://a/?x&copy=1", 'The "big" one', ("Sea",)),
         ListedFeed("http://b/", "Café"),
     ]

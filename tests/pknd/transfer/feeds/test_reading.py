@@ -25,7 +25,7 @@ def reader() -> Iterator[FeedReader]:
 def read(
     reader: FeedReader, data: bytes, kind: str = "application/xml", charset: str | None = None
 ) -> FeedFacts:
-    found = reader.feed(data, ADDRESS, kind, charset)
+    found = reader.read_feed(data, ADDRESS, kind, charset)
     assert found is not None
     return found
 
@@ -90,12 +90,12 @@ def test_the_newest_of_many_entries_are_read(reader: FeedReader) -> None:
 @promised(10)
 def test_hostile_feeds_end_soon(seconds: float, reader: FeedReader) -> None:
     began = time.monotonic()
-    assert reader.feed(b"<rss version='2.0'><channel>" + b"<a>" * 3_300_000, ADDRESS, "text/xml") is None
+    assert reader.read_feed(b"<rss version='2.0'><channel>" + b"<a>" * 3_300_000, ADDRESS, "text/xml") is None
     levels = b"".join(b'<!ENTITY l%d "%s">' % (n, b"&l%d;" % (n - 1) * 10) for n in range(1, 12))
     bomb = b'<!DOCTYPE r [<!ENTITY l0 "lol">' + levels + b"]><rss version='2.0'><channel><title>&l11;</title>"
-    found = reader.feed(bomb + b"</channel></rss>", ADDRESS, "text/xml")
+    found = reader.read_feed(bomb + b"</channel></rss>", ADDRESS, "text/xml")
     assert found is None or len(found.title) < 1_000
-    assert reader.feeds_in(bomb.replace(b"rss", b"opml") + b"</channel></opml>") == []
+    assert reader.read_opml(bomb.replace(b"rss", b"opml") + b"</channel></opml>") == []
     assert time.monotonic() - began < seconds
     # The process still reads.
     assert read(reader, rss(entry(1))).is_feed
@@ -107,16 +107,16 @@ def test_folders_of_a_list_are_tags(reader: FeedReader) -> None:
         '<outline text="A" xmlUrl="http://a/f"/></outline></outline>'
         '<outline title="B" xmlUrl="http://b/f?a&b" category="/wind"/><outline text="note"/></body></opml>'
     )
-    assert reader.feeds_in(text.encode()) == [
+    assert reader.read_opml(text.encode()) == [
         ListedFeed("http://a/f", "A", ("News/Sea",)),
         ListedFeed("http://b/f?a&b", "B", ("wind",)),
     ]
-    assert reader.feeds_in(b"no list") is None
+    assert reader.read_opml(b"no list") is None
 
 
 @pytest.mark.slow
 def test_a_podcast_of_many_years_is_read_in_either_order(reader: FeedReader) -> None:
     entries = [entry(number) for number in range(3000)]
     for ordered in (entries, entries[::-1]):
-        facts = reader.feed(rss(*ordered), "http://wind.example/", "text/xml")
+        facts = reader.read_feed(rss(*ordered), "http://wind.example/", "text/xml")
         assert facts is not None and facts.entries[0].title == "Entry 2999"

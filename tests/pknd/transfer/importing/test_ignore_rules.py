@@ -17,7 +17,7 @@ FINDERS = normalize("NFD", "Persönlich")
 
 
 def taken(*roots: Path) -> list[str]:
-    return [file.path.name for file in walk(roots) if not (file.ignored or file.problem)]
+    return [file.path.name for file in walk(roots) if not (file.skip_reason or file.problem)]
 
 
 @pytest.mark.parametrize(

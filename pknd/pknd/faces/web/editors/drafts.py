@@ -21,7 +21,7 @@ from pknd.faces.web.editors.editor import Sheet, leave
 from pknd.faces.web.editors.preview import preview_of
 from pknd.faces.web.face import FACE, Face, field, own_address
 from pknd.faces.web.pages.differences import places
-from pknd.formats.html.compared import compared
+from pknd.formats.html.diff import diff_html
 from pknd.library.drafts.listing import diff_from_published
 from pknd.library.drafts.rebasing import RebaseStatus
 from pknd.storage.store.private_drafts import DraftFile, encode_base
@@ -59,7 +59,7 @@ async def _formatted(face: Face, draft: Draft) -> Markup | None:
     after = await render(draft.text or "")
     for one, _ in await face.library.drafts.list_for_editor(parse_cid(draft.item)) if draft.item else ():
         if one.id == draft.id and one.base and one.base.content:
-            return await asyncio.to_thread(compared, await render(one.base.content.text), after)
+            return await asyncio.to_thread(diff_html, await render(one.base.content.text), after)
     return after
 
 

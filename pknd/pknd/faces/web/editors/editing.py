@@ -29,8 +29,8 @@ from pknd.faces.web.editors.editor import Sheet, has_visual_editor, leave, submi
 from pknd.faces.web.editors.writing import as_new
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.headings import heading_of
-from pknd.formats.html.tasks import ticked
+from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.html.tasks import set_task_done
 from pknd.library.contents.hidden_comments import copy_hidden_comments
 from pknd.library.drafts.rebasing import RebaseStatus
 from pknd.library.drafts.service import RebasedDraft
@@ -220,7 +220,7 @@ async def _tick(request: web.Request) -> web.StreamResponse:
 
 
 async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
-    return await _rewrite(face, ref, "task", lambda item: ticked(item.text or "", task, done=done))
+    return await _rewrite(face, ref, "task", lambda item: set_task_done(item.text or "", task, done=done))
 
 
 async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
@@ -262,5 +262,5 @@ async def _rewrite(
 def _title_after(item: ItemDetail, text: str) -> str:
     """Let the title follow a choice among the wordings of the heading."""
     before = item.text or ""
-    was_disputed = f"# {item.title}" in before.splitlines() and not heading_of(before)
-    return (was_disputed and heading_of(without_comments(text))) or item.title
+    was_disputed = f"# {item.title}" in before.splitlines() and not title_heading(before)
+    return (was_disputed and title_heading(without_comments(text))) or item.title

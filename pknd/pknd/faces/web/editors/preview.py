@@ -20,8 +20,8 @@ from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.pages.linked_texts import clean, new_pages, with_embeds
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.html.diagrams import DRAWN
-from pknd.formats.html.texts import Find
+from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
+from pknd.formats.html.sanitizer import LinkResolver
 from pknd.library.links.embeds import RenderedText, assemble_html
 from pknd.library.links.resolved import IMG_TAG, PICTURE_TYPES, Links
 from pknd.library.links.titles import name_in_link
@@ -50,7 +50,7 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     is_named = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
     marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
-    markup = await face.renderer.text(marked, media_type, values.get("title", ""))
+    markup = await face.renderer.render_text(marked, media_type, values.get("title", ""))
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
     draft = await face.library.items.links.resolve_draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
@@ -71,10 +71,14 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     return Preview(await asyncio.to_thread(assemble_html, shown, clean_part), [*draft.warnings, *warnings])
 
 
-def _of_missing_pictures(markup: str, links: Links, find: Find) -> list[str]:
+def _of_missing_pictures(markup: str, links: Links, find: LinkResolver) -> list[str]:
     """Warn of pictures that the text names, and that are neither attached nor in the collection."""
     sources = (unescape(one[1]) for one in IMG_TAG.finditer(links.rewrite_html(markup)))
-    missing = (one for one in sources if not one.startswith(DRAWN) and name_in_link(one) and not find(one))
+    missing = (
+        one
+        for one in sources
+        if not one.startswith(DIAGRAM_URL_PREFIX) and name_in_link(one) and not find(one)
+    )
     names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
     return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []
 

@@ -20,8 +20,8 @@ from pknd.faces.web.editors.draft_forms import opened
 from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.notes.titles import first_prose
-from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.notes.titles import first_prose_line
+from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
 from pknd.library.publishing.uploads import hidden_names
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
@@ -87,7 +87,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")
         differs = {"title": said.stated_title != published.title, "kind": said.kind != published.kind}
         overruled = [name for name, is_so in differs.items() if is_so]
-        lost = await asyncio.to_thread(unsaved_fields, sheet.text, overruled=overruled)
+        lost = await asyncio.to_thread(unsaved_field_warnings, sheet.text, overridden=overruled)
         return f"/items/{published.item}", (*published.warnings, *lost)
 
     return await submitted(request, save, "write.html", **await _context(face))
@@ -113,7 +113,7 @@ async def _context(face: Face) -> dict[str, Any]:
 def _title_from_files(sheet: Sheet) -> str | None:
     """Name a text by its files, if it has no words that pkn could make a title of."""
     note = capture_markdown(sheet.text, fallback_title="")
-    if note.title or first_prose(note.excerpt or note.text or ""):
+    if note.title or first_prose_line(note.excerpt or note.text or ""):
         return None
     # The text has the names of its files only until they are signed.
     hidden = hidden_names(sheet.text)

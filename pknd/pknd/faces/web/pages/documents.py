@@ -17,10 +17,10 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.formatted import Formatted
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.html.anchors import anchor
+from pknd.formats.html.anchors import normalise_anchor
 from pknd.formats.html.csv_tables import csv_table
-from pknd.formats.html.outline import contents
-from pknd.formats.html.texts import WIDE, cleaned
+from pknd.formats.html.outline import table_of_contents
+from pknd.formats.html.sanitizer import WIDE_CLASS, sanitize_html
 from pknd.library.editing.document_pages import CONVERTIBLE_SUFFIXES
 
 _PICTURE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
@@ -48,7 +48,7 @@ async def document_of(face: Face, item: ItemDetail) -> Document:
     """Lay out an item that is a document or a table."""
     items, name, is_own = face.library.items, (item.name or "").lower(), item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
-        table = await asyncio.to_thread(csv_table, item.text, is_whole=item.text_state is TextState.WHOLE)
+        table = await asyncio.to_thread(csv_table, item.text, is_complete=item.text_state is TextState.WHOLE)
         return Document(await asyncio.to_thread(_formatted, table, item) if table else None)
     facts = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
     may_become_page = (
@@ -67,10 +67,10 @@ def _formatted(markup: str, item: ItemDetail) -> Formatted:
     def picture(number: str) -> str | None:
         return f"/items/{item.id}/pictures/{number}" if number.isdecimal() else None
 
-    markup = markup.replace("<table>", f'<div class="{WIDE}" tabindex="0"><table>')
+    markup = markup.replace("<table>", f'<div class="{WIDE_CLASS}" tabindex="0"><table>')
     markup = _with_anchors(markup.replace("</table>", "</table></div>"), item.title)
-    clean = cleaned(markup, lambda _: None, picture)
-    return Formatted(clean, contents(clean))
+    clean = sanitize_html(markup, lambda _: None, picture)
+    return Formatted(clean, table_of_contents(clean))
 
 
 def _with_anchors(markup: str, title: str) -> str:
@@ -79,7 +79,7 @@ def _with_anchors(markup: str, title: str) -> str:
 
     def heading(found: re.Match[str]) -> str:
         words = " ".join(unescape(_TAG.sub("", found[2])).split())
-        seen.append(name := anchor(words))
+        seen.append(name := normalise_anchor(words))
         if len(seen) == 1 and words == title:
             return ""
         level, twins = min(int(found[1]) + down, 6), seen.count(name) - 1

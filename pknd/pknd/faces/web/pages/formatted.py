@@ -22,12 +22,12 @@ from pknd.faces.web.common.mentions import with_mentions
 from pknd.faces.web.editors.editing import may_tick
 from pknd.faces.web.face import Face
 from pknd.faces.web.pages.linked_texts import clean, links_key, links_of_item, markup_of, with_embeds
-from pknd.formats.html.compared import compared, with_wordings_compared
-from pknd.formats.html.outline import contents
-from pknd.formats.html.renderer import Makeshift, program_stamp
-from pknd.formats.html.tasks import with_buttons
-from pknd.formats.html.texts import cleaned
-from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
+from pknd.formats.html.conflict_frames import FRAME_START, MergedVersion, add_choice_buttons, prepend_notice
+from pknd.formats.html.diff import diff_html, mark_wording_differences
+from pknd.formats.html.outline import table_of_contents
+from pknd.formats.html.renderer import FallbackHtml, renderer_fingerprint
+from pknd.formats.html.sanitizer import sanitize_html
+from pknd.formats.html.tasks import add_task_buttons
 from pknd.library.links.embeds import RenderedText, assemble_html
 from pknd.library.links.resolved import Links
 from pknd.library.reading.renderings import Rendering
@@ -63,7 +63,7 @@ async def formatted(
         known = await items.renderings.find(item.item, digest := _digest(inputs))
     if known is None or not await _has_same_embeds(face, known):
         markup, read = await markup_of(face, item, item.media_type, tasks=mark), list[ItemDetail | None]()
-        text = RenderedText(item.item, item.title, with_remark(markup, remark), links_of_item(item))
+        text = RenderedText(item.item, item.title, prepend_notice(markup, remark), links_of_item(item))
         text = await with_embeds(face, text, item.audience, notes=read)
         notes = [note for note in read if note is not None]
         quoted = set[Linked]()
@@ -76,16 +76,18 @@ async def formatted(
         def finish() -> Rendering:
             html = assemble_html(text, clean_part)
             if mark:
-                html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
+                html = add_choice_buttons(
+                    add_task_buttons(html, written, mark), written, mark, item.item, versions
+                )
             if item.conflicts and buttons:
                 # The byline leads to the first one.
-                html = with_wordings_compared(html).replace(Markup(FRAME), _FIRST_CONFLICT, 1)  # noqa: S704
+                html = mark_wording_differences(html).replace(Markup(FRAME_START), _FIRST_CONFLICT, 1)  # noqa: S704
             html = with_mentions(html, item.mentions)
             embedded = {note.item: _digest(_inputs(note)) for note in notes}
-            return Rendering(str(html), str(contents(html) or ""), embedded)
+            return Rendering(str(html), str(table_of_contents(html) or ""), embedded)
 
         known = await asyncio.to_thread(finish)
-        if isinstance(markup, Makeshift) or len(notes) < len(read):
+        if isinstance(markup, FallbackHtml) or len(notes) < len(read):
             return _as_markup(known)
         if is_stored:
             await items.renderings.put(digest or _digest(inputs), known, item, notes, quoted)
@@ -98,7 +100,7 @@ async def formatted_web_page(face: Face, item: ItemDetail) -> Markup | None:
     if item.page_markdown is None:
         return None
     markup = await markup_of(face, replace(item, text=item.page_markdown), "text/markdown")
-    return await asyncio.to_thread(cleaned, markup, lambda _: None)
+    return await asyncio.to_thread(sanitize_html, markup, lambda _: None)
 
 
 def _as_markup(clean: Rendering) -> Formatted:
@@ -119,7 +121,7 @@ def _inputs(item: ItemDetail) -> Hashable:
 
 
 def _digest(inputs: Hashable) -> bytes:
-    return blake2b(ascii((program_stamp(), inputs)).encode(), digest_size=16).digest()
+    return blake2b(ascii((renderer_fingerprint(), inputs)).encode(), digest_size=16).digest()
 
 
 async def _has_same_embeds(face: Face, known: Rendering) -> bool:
@@ -138,13 +140,13 @@ async def formatted_changes(face: Face, before: ItemDetail, after: ItemDetail) -
     `Items.show_versions` describes any version, or the merged text that a reader saw.
     """
     old, new = [await formatted(face, one, has_byline=True, buttons=False) for one in (before, after)]
-    return await asyncio.to_thread(compared, old.html or Markup(), new.html or Markup())
+    return await asyncio.to_thread(diff_html, old.html or Markup(), new.html or Markup())
 
 
-async def _versions(face: Face, item: ItemDetail) -> tuple[Version, ...]:
+async def _versions(face: Face, item: ItemDetail) -> tuple[MergedVersion, ...]:
     """Read the versions that were merged into a text with conflicts."""
     shown = [await face.library.items.show_versions([one], timeout_s=0) for one in item.shown]
     return tuple(
-        Version("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
+        MergedVersion("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
         for one in shown
     )

@@ -19,8 +19,8 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.html.renderer import Makeshift
-from pknd.formats.html.texts import Find, cleaned
+from pknd.formats.html.renderer import FallbackHtml
+from pknd.formats.html.sanitizer import LinkResolver, sanitize_html
 from pknd.library.links.embeds import EmbedLoader, RenderedText
 from pknd.library.links.resolved import Links
 from pknd.library.links.titles import name_in_link
@@ -88,9 +88,9 @@ def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     return new_pages(missing, item.audience, item.folder)
 
 
-def clean(markup: str, links: Links, find: Find | None = None) -> Markup:
+def clean(markup: str, links: Links, find: LinkResolver | None = None) -> Markup:
     """Clean HTML, resolve its links, and put words in place of missing pictures; blocking."""
-    safe = str(cleaned(links.rewrite_html(markup), find or links.find_url))
+    safe = str(sanitize_html(links.rewrite_html(markup), find or links.find_url))
     return Markup(_WITHOUT_SOURCE.sub(_missing_picture, safe))  # noqa: S704 - the new parts are escaped
 
 
@@ -104,7 +104,7 @@ async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tas
     """Render an item's text as HTML that is not clean yet, and keep that."""
     text, memo = item.text or "", face.library.items.memo
     slot = memo.slot(("markup", text, item.title, tasks))
-    return await face.renderer.text(text, media_type, item.title, tasks=tasks, slot=slot)
+    return await face.renderer.render_text(text, media_type, item.title, task_mark=tasks, slot=slot)
 
 
 async def with_embeds(
@@ -130,7 +130,7 @@ async def with_embeds(
         media_type = note.media_type if note.media_type == "text/markdown" else None
         markup = await markup_of(face, note, media_type) if note.text else ""
         if not (
-            isinstance(markup, Makeshift)
+            isinstance(markup, FallbackHtml)
             or note.text_state is TextState.UNREACHABLE
             or incomplete_item_warning(note)
         ):
@@ -147,7 +147,7 @@ async def with_embeds(
 
 
 def _guarded(text: str) -> str:
-    prose = without_code(text, keeps_elements=True)
+    prose = without_code(text, keep_html_code=True)
     return _WITHIN_LINK.sub(lambda place: _GUARD if prose[place.start()] == "`" else "", text)
 
 

@@ -15,7 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.base.memo import Slot
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import Face, Near
-from pknd.formats.html.passages import Highlighted, highlighted
+from pknd.formats.html.passages import HighlightedHtml, highlight_quotes
 from pknd.library.remarks.quotes import to_record_quote, with_quote_state
 
 
@@ -50,16 +50,16 @@ async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None)
     visible = unfolded([one.comment for one in said]) | {one.answer for one in item.verdicts}
     resolved = {one.first for one in said if one.comment.resolved and one.first in visible}
     wanted = {one.first for one in said if one.comment.quote and one.first in visible} - resolved
-    marked = Highlighted(() if html is None else (html,), {})
+    marked = HighlightedHtml(() if html is None else (html,), {})
     if html is not None and wanted:
         marked = await _highlighted(face, html, [one.comment for one in said if one.comment.id in wanted])
     shown, folded, done = list[Said](), list[Said](), list[Said]()
-    beside = {name: list[Said]() for name in marked.words}
+    beside = {name: list[Said]() for name in marked.passage_texts}
     for one in said:
         comment = one.comment
         if html is not None and comment.quote and comment.id in wanted:
             comment = replace(
-                comment, quote=with_quote_state(comment.quote, marked.words.get(comment.id), item)
+                comment, quote=with_quote_state(comment.quote, marked.passage_texts.get(comment.id), item)
             )
         place = done if one.first in resolved else beside.get(one.first, shown)
         (place if comment.id in visible else folded).append(replace(one, comment=comment))
@@ -76,8 +76,10 @@ def _ordered(item: ItemDetail, near: Near) -> list[Said]:
     return said
 
 
-async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> Highlighted:
+async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> HighlightedHtml:
     quotes = {one.id: to_record_quote(one.quote) for one in comments if one.quote}
-    slot: Slot[Highlighted] = face.library.items.memo.slot(("highlighted", html), stamp=tuple(quotes.items()))
+    slot: Slot[HighlightedHtml] = face.library.items.memo.slot(
+        ("highlighted", html), stamp=tuple(quotes.items())
+    )
     size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
-    return slot.value or slot.keep(await asyncio.to_thread(highlighted, html, quotes), size)
+    return slot.value or slot.keep(await asyncio.to_thread(highlight_quotes, html, quotes), size)

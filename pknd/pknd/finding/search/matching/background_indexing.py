@@ -27,7 +27,7 @@ from pknd.finding.search.matching.unread_documents import (
     load_pending_documents,
 )
 from pknd.formats.media.reader import MediaReader
-from pknd.formats.missing_text import Problem
+from pknd.formats.missing_text import ExtractionProblem
 from pknd.library.contents.parts import make_range_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -120,7 +120,7 @@ class TextIndexer:
         try:
             # A busy moment must not cut a text for good.
             if truncated_docs := await store.read(
-                lambda db: documents_failed_with(db, Problem.BUSY, Problem.READER)
+                lambda db: documents_failed_with(db, ExtractionProblem.BUSY, ExtractionProblem.READER)
             ):
                 await store.write(lambda db: queue_for_reading(db, *truncated_docs))
             while True:
@@ -154,7 +154,7 @@ class TextIndexer:
         if payload is None or kind is None:
             return document
         try:
-            facts = self._media.document(kind, make_range_reader(self._env.store, payload), payload.size)
+            facts = self._media.read_document(kind, make_range_reader(self._env.store, payload), payload.size)
         except (LookupError, OriginalChanged, BadManifest, BadChunk) as error:
             # `pkn show` and `pkn verify` tell the user of a file that is gone.
             log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)

@@ -35,7 +35,7 @@ from pknd.finding.search.matching.local import LocalHit, rank_hit
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments

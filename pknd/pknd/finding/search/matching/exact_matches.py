@@ -18,7 +18,7 @@ from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pknd.finding.search.matching.texts import PartialText, TextLoader, load_full_text
-from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -83,7 +83,7 @@ def is_in_passages(pattern: ExactPattern, item: Item, passages: Sequence[str]) -
     """Tell whether consecutive passages have a phrase or code, as written or as readers see them."""
     if pattern.occurs_in(source := "".join(passages)):
         return True
-    strip_markup = markup_reader(item.payload.type) if item.payload else None
+    strip_markup = markup_stripper(item.payload.type) if item.payload else None
     return bool(
         strip_markup
         and (plain := " ".join(map(strip_markup, passages))) != source

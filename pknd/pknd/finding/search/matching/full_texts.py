@@ -20,7 +20,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.formats.capture.syntax.marks import markup_reader
+from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
@@ -77,5 +77,5 @@ def load_term_vector(
         return None
     vector = vector_of(db, stored)
     if vector is None and (text := text_of(db, stored)) is not None:
-        return text_vector(item, text, markup_reader(item.payload.type))
+        return text_vector(item, text, markup_stripper(item.payload.type))
     return vector

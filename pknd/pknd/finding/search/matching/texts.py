@@ -14,8 +14,8 @@ from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.passage_index import without_title_heading
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
-from pknd.formats.capture.syntax.html import seen_text
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
+from pknd.formats.capture.syntax.html import searchable_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -74,7 +74,7 @@ class ItemTextReader:
         return self._read(db, stored, in_full=False)
 
     def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
-        item, max_bytes = stored.record.body, ANALYSED_TEXT_BYTES if in_full else FIRST_READ_BYTES
+        item, max_bytes = stored.record.body, MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
         if (recognised := searchable_words(db, stored.record)).paragraphs:
             return _recognised_text(db, stored, recognised)
         extracted = document_of(stored.record) and document_text(
@@ -93,7 +93,7 @@ class ItemTextReader:
             return PartialText(combined) if web_page is None else combined
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
-        text = seen_text(text, item.payload.type)
+        text = searchable_text(text, item.payload.type)
         if item.payload.size <= max_bytes:
             return text
         if isinstance(text, Transcript) and not in_full:

@@ -24,10 +24,10 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import value_class
-from pknd.formats.capture.parsed_content import ANALYSED_TEXT_BYTES
-from pknd.formats.capture.syntax.html import seen_text
-from pknd.formats.capture.syntax.marks import markup_reader
-from pknd.formats.missing_text import SCANS
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
+from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
+from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
@@ -130,7 +130,7 @@ def _load_batch(
         stored = get_by_rowid(db, doc)
         if stored is None:
             continue
-        text = read_text(db, files, stored, max_bytes=ANALYSED_TEXT_BYTES) if is_on_disk else None
+        text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
         kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not outdated else None
         earlier_extraction = (
             document_text(db, doc) if kind and not term_vectors.passages_of(db, stored) else None
@@ -144,7 +144,7 @@ def _load_batch(
         )
         # Each further part of a long scan must not extract the file again.
         if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
-            earlier_extraction, is_final = scan, scan.problem in SCANS
+            earlier_extraction, is_final = scan, scan.problem in SCAN_PROBLEMS
         doubted = stored.record.author in doubted_authors
         documents.append(
             PendingDocument(
@@ -216,9 +216,9 @@ def _analyse(document: PendingDocument) -> tuple[IndexedText | None, list[int] |
         source = document.recognised.to_text(recognition_kind_of(document.record), source or "")
     if source is None or not isinstance(item, Item) or item.payload is None:
         return None, None
-    visible_text = seen_text(source, item.payload.type)
+    visible_text = searchable_text(source, item.payload.type)
     stems = item_stems(item, visible_text)
-    text = build_indexed_text(item, visible_text, stems, markup_reader(item.payload.type))
+    text = build_indexed_text(item, visible_text, stems, markup_stripper(item.payload.type))
     if document.text is None or document.is_fully_indexed or item.lang is None:
         return text, None
     return text, (stems if visible_text == document.text else item_stems(item, document.text)).analysed

@@ -19,7 +19,7 @@ from pkn_protocol.search.meaning import least_cosine
 from pknd.base.memo import Memo
 from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, normalise
-from pknd.formats.embedding.embedder import Embedded, Embedder
+from pknd.formats.embedding.embedder import Embedder, TextEmbedding
 from pknd.formats.embedding.models import is_english
 
 LOAD_TIMEOUT_SECONDS = 10.0
@@ -66,10 +66,10 @@ class Model:
         self._calibration = Calibration(
             normalise(decoys.mean(axis=0)),
             least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
-            self._embedder.vocabulary > _MULTILINGUAL_VOCABULARY,
+            self._embedder.vocabulary_size > _MULTILINGUAL_VOCABULARY,
         )
 
-    async def embed(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+    async def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def embed_query(self, text: str) -> QueryEmbedding:
@@ -94,7 +94,7 @@ class Model:
                 vectors[record.id] = slots[record.id].keep(embedded.vector.copy())
         return vectors
 
-    async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[Embedded]:
+    async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
         if self._backlog is not None and not self._backlog.done():
             raise TimeoutError
         answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))

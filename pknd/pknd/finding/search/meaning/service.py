@@ -158,7 +158,7 @@ class MeaningSearch:
         )
         if session is None:
             return MeaningState(setting, 0, total)
-        downloaded = None if session.download is None else session.download.received or None
+        downloaded = None if session.download is None else session.download.received_bytes or None
         return MeaningState(
             setting, total - waiting if ready else 0, total, ready, downloaded, session.problem
         )

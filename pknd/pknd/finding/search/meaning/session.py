@@ -14,8 +14,8 @@ from pknd.base.wakeup import Wakeup
 from pknd.finding.search.meaning.indexer import embed_next_batch
 from pknd.finding.search.meaning.model import LOAD_TIMEOUT_SECONDS, Model
 from pknd.finding.search.meaning.ranking import QueryEmbedding
-from pknd.formats.embedding.models import PUBLISHED, fingerprint
-from pknd.formats.hub.download import Download, ModelError
+from pknd.formats.embedding.models import PUBLISHED_MODELS, fingerprint
+from pknd.formats.hub.download import ModelDownload, ModelError
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.store import Store
@@ -45,7 +45,7 @@ class ModelSession:
         self._failure: ModelError | None = None
         self._load_finished = asyncio.Event()
         self.model: Model | None = None
-        self.download: Download | None = None
+        self.download: ModelDownload | None = None
         self.problem: str | None = None
 
     def try_again(self) -> None:
@@ -87,16 +87,16 @@ class ModelSession:
 
     async def _is_reloading(self) -> bool:
         """Tell whether the model will be ready soon, since it is only being reloaded, as after a restart."""
-        if self._load_finished.is_set() or (self.download is not None and self.download.received):
+        if self._load_finished.is_set() or (self.download is not None and self.download.received_bytes):
             return False
         return await self._store.read(embeddings.model_fingerprint) is not None
 
     async def _fetch_model_folder(self) -> Path:
-        if self.setting not in PUBLISHED:
+        if self.setting not in PUBLISHED_MODELS:
             return Path(self.setting)
-        self.download = download = Download(self._proxy())
+        self.download = download = ModelDownload(self._proxy())
         try:
-            return await asyncio.to_thread(download.folder_of, PUBLISHED[self.setting])
+            return await asyncio.to_thread(download.fetch_model, PUBLISHED_MODELS[self.setting])
         finally:
             self.download = None
             await asyncio.to_thread(download.worker.close)

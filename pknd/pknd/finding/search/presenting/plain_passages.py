@@ -12,8 +12,8 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
 from pknd.finding.search.presenting.sections import words_around
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
-from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
+from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
+from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 
 _MAX_CHARS_BEFORE_MARK = 120
 """A later first mark would lie below the two lines that the browser shows."""
@@ -58,7 +58,7 @@ def _plain_text(part: TextPart) -> str:
     text, item, _ = part
     if text == item.excerpt and item.payload is not None and item.payload.type == MARKDOWN:
         # Its code has lost the backticks that would protect it.
-        return shown_excerpt(text, MARKDOWN)
+        return plain_excerpt(text, MARKDOWN)
     return markup_stripper(item)(text)
 
 

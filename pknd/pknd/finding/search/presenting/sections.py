@@ -13,7 +13,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.passage_index import PassageStarts
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.transcripts import Transcript
-from pknd.formats.html.anchors import HEADING_ID, anchor
+from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
 _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
 """A browser looks for words within one block. Other signs may be markup that a fragment has kept."""
@@ -51,7 +51,9 @@ def with_section(
         )
         explicit_id, duplicate_number = HEADING_ID.search(line), starts.headings.item(heading_number) - 1
         section = plain_title(line[: explicit_id.start()] if explicit_id else line)
-        section_anchor = anchor(explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}")
+        section_anchor = normalise_anchor(
+            explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
+        )
     begin, target = starts.chars.item(passage_number), passage.target
     # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
     if begin - heading_offset < _NEAR_HEADING_CHARS or (

@@ -7,12 +7,12 @@ from collections.abc import Generator, Iterable, Sequence
 from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import dataclass
-from pknd.formats.capture.exports.conversion import ConversionOutput, Note, key_of
-from pknd.formats.capture.secrets.addresses import private_reason
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, make_import_key
+from pknd.formats.capture.secrets.addresses import private_url_reason
 
-_WEB = ("http://", "https://")
-_LATEST_SECOND = 100_000_000_000
-TO_READ = "to-read"
+_WEB_SCHEMES = ("http://", "https://")
+_MAX_TIMESTAMP_S = 100_000_000_000
+TO_READ_TAG = "to-read"
 
 
 @dataclass(slots=True)
@@ -25,56 +25,58 @@ class Bookmark:
     created: int | None = None  # in seconds, milliseconds or microseconds
     tags: Sequence[str] = ()
     aliases: Sequence[str] = ()
-    held_back: tuple[str, str] | None = None
+    privacy_field: tuple[str, str] | None = None
 
 
 def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Generator[int, None, None]:
     """Write bookmarks as note files, merging those with the same URL. Yield the count so far."""
-    found: dict[str, Note] = {}
-    others = 0
-    for one in bookmarks:
-        url = one.url.strip()
-        if not url.lower().startswith(_WEB) or len(url.encode("utf-8", "replace")) > URL_BYTES:
-            others += 1
+    notes_by_url: dict[str, Note] = {}
+    skipped = 0
+    for bookmark in bookmarks:
+        url = bookmark.url.strip()
+        if not url.lower().startswith(_WEB_SCHEMES) or len(url.encode("utf-8", "replace")) > URL_BYTES:
+            skipped += 1
             continue
         note = Note(
-            " ".join(one.title.split()) or url.split("://", 1)[1].rstrip("/"),
-            one.note.strip(),
-            _milliseconds(one.created),
-            one.tags,
+            " ".join(bookmark.title.split()) or url.split("://", 1)[1].rstrip("/"),
+            bookmark.note.strip(),
+            _to_milliseconds(bookmark.created),
+            bookmark.tags,
             url,
-            aliases=one.aliases,
-            held_back=one.held_back,
+            aliases=bookmark.aliases,
+            privacy_field=bookmark.privacy_field,
         )
-        found[url] = note if url not in found else _merged(found[url], note)
-    out.left_out(others, "no web address (scripts, or pages of the browser itself)")
-    telling = [note for url, note in found.items() if note.held_back is None and private_reason(url)]
-    for note in telling:
-        note.held_back = ("private", "true")
-    if telling:
-        out.remarks.append(
-            f"{amounts.count(len(telling), 'bookmark stays', 'bookmarks stay')} private:"
+        notes_by_url[url] = note if url not in notes_by_url else _merge_notes(notes_by_url[url], note)
+    out.report_skipped(skipped, "no web address (scripts, or pages of the browser itself)")
+    sensitive_notes = [
+        note for url, note in notes_by_url.items() if note.privacy_field is None and private_url_reason(url)
+    ]
+    for note in sensitive_notes:
+        note.privacy_field = ("private", "true")
+    if sensitive_notes:
+        out.notices.append(
+            f"{amounts.count(len(sensitive_notes), 'bookmark stays', 'bookmarks stay')} private:"
             " the address is in a private network, or has a password or token in it"
         )
-    for url, note in found.items():
-        out.write_note(out.place((), note.title, ".md"), key_of(url), note)
-        if out.notes % 500 == 0:
-            yield out.notes
+    for url, note in notes_by_url.items():
+        out.write_note(out.reserve_path((), note.title, ".md"), make_import_key(url), note)
+        if out.note_count % 500 == 0:
+            yield out.note_count
 
 
-def _merged(one: Note, other: Note) -> Note:
-    one.tags = (*one.tags, *other.tags)
-    one.held_back = one.held_back or other.held_back
-    if other.body and other.body not in one.body:
-        one.body = f"{one.body}\n\n{other.body}".strip()
-    if one.created is None or (other.created is not None and other.created < one.created):
-        one.created = other.created
-    return one
+def _merge_notes(note: Note, duplicate: Note) -> Note:
+    note.tags = (*note.tags, *duplicate.tags)
+    note.privacy_field = note.privacy_field or duplicate.privacy_field
+    if duplicate.body and duplicate.body not in note.body:
+        note.body = f"{note.body}\n\n{duplicate.body}".strip()
+    if note.created is None or (duplicate.created is not None and duplicate.created < note.created):
+        note.created = duplicate.created
+    return note
 
 
-def _milliseconds(moment: int | None) -> int | None:
-    if not moment or moment < 0:
+def _to_milliseconds(timestamp: int | None) -> int | None:
+    if not timestamp or timestamp < 0:
         return None
-    while moment > _LATEST_SECOND:
-        moment //= 1000
-    return moment * 1000
+    while timestamp > _MAX_TIMESTAMP_S:
+        timestamp //= 1000
+    return timestamp * 1000

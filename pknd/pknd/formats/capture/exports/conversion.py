@@ -20,24 +20,24 @@ from pkn_protocol.control.work import FailedFile, IgnoredFile
 from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
 from pknd.formats.capture.exports.team_index import TeamIndex
-from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.fields.audience import determine_audience
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.notes.export_notes import NotedFile
+from pknd.formats.capture.notes.export_manifest import ManifestEntry
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import CaptureError, first_line
 
 MAX_ENTRIES = 1_000_000
 """Maximum number of files in one export."""
-_NAME_BYTES = 180
+_MAX_NAME_BYTES = 180
 """Maximum length of a file name. It leaves room for a number and a suffix within the usual 255 bytes."""
-_ROOM_STEP = 64 * 1024 * 1024
+_SPACE_CHECK_BYTES = 64 * 1024 * 1024
 """Bytes written between two checks of the free disk space."""
-_NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
-_NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
-_TITLE_CHARS, _BEGINNING_CHARS = 80, 500
-_HELD_BACK = OmissionKind("private entry", "private entries", "kept private, as in the old program")
-TRASH = OmissionKind("entry in the trash", "entries in the trash", "left out")
-STRAYS = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
+_UNSAFE_NAME_CHARS = re.compile(r"[\x00-\x1f\x7f/\\]+")
+_UNSAFE_HREF_CHARS = re.compile(r"[\s%()<>#?\"'\[\]]")
+_MAX_TITLE_CHARS, _BEGINNING_CHARS = 80, 500
+_PRIVATE_ENTRIES = OmissionKind("private entry", "private entries", "kept private, as in the old program")
+TRASHED_ENTRIES = OmissionKind("entry in the trash", "entries in the trash", "left out")
+ORPHAN_FILES = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -52,11 +52,11 @@ class Note:
     url: str | None = None
     kind: str | None = None
     aliases: Sequence[str] = ()
-    held_back: tuple[str, str] | None = None  # Field that keeps it private: ("shared", "no").
+    privacy_field: tuple[str, str] | None = None  # Field that keeps it private: ("shared", "no").
 
 
 @value_class
-class NoteFacts:
+class NoteSummary:
     """Title, creation time and first words of an unpacked note.
 
     If an export has no note ids, an import uses these to find the item made earlier from the same note.
@@ -74,73 +74,73 @@ class ConversionOutput:
 
     folder: Path
     name: str
-    check_room: Callable[[int], None]  # Raises DomainError if so many bytes do not fit on disk.
+    check_disk_space: Callable[[int], None]  # Raises DomainError if so many bytes do not fit on disk.
     keys: dict[str, str] = field(default_factory=dict)  # Each written path's id across exports.
     problems: list[FailedFile] = field(default_factory=list)
-    remarks: list[str] = field(default_factory=list)  # Notices for the user.
-    notes: int = 0
-    written: list[NoteFacts] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)  # Notices for the user.
+    note_count: int = 0
+    written_notes: list[NoteSummary] = field(default_factory=list)
     pages: set[str] = field(default_factory=set)  # Other files are shared only with a page that links them.
-    unread: set[str] = field(default_factory=set)  # Data files that may contain private notes.
+    data_files: set[str] = field(default_factory=set)  # Data files that may contain private notes.
     omissions: Omissions = field(default_factory=Omissions)
     outline: list[tuple[int, str, str]] = field(default_factory=list)
     """Page tree of the exporting program, as (depth, title, path) in the order of its navigation."""
     private: dict[str, str] = field(default_factory=dict)  # Paths that stay private, each with the reason.
-    family: str | None = None  # Set if another archive of this name may have the same keys.
+    key_namespace: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
-    team: TeamIndex | None = None  # Set if pkn itself exported it.
-    origins: dict[str, NotedFile] = field(default_factory=dict)  # The version and digest that it wrote.
+    team_index: TeamIndex | None = None  # Set if pkn itself exported it.
+    manifest: dict[str, ManifestEntry] = field(default_factory=dict)  # The version and digest that it wrote.
     ignored: list[IgnoredFile] = field(default_factory=list)  # By ignore files in an unpacked export.
-    is_taken: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
-    _taken: dict[str, int] = field(default_factory=dict)
-    _unchecked: int = _ROOM_STEP
+    is_force_included: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
+    _path_counts: dict[str, int] = field(default_factory=dict)
+    _unchecked_bytes: int = _SPACE_CHECK_BYTES
 
-    def place(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
+    def reserve_path(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
         """Choose and reserve a relative path for a new file, as `folders/name` plus `suffix`.
 
         Names are made safe for any file system. A path already taken gets a number: `Plan.md`, `Plan 2.md`.
         """
-        parts = [part for one in folders if (part := file_name(one))]
-        stem = file_name(name) or "Untitled"
-        suffix = system.allowed_name(_NOT_IN_NAMES.sub("-", suffix))
+        parts = [part for folder in folders if (part := to_file_name(folder))]
+        stem = to_file_name(name) or "Untitled"
+        suffix = system.allowed_name(_UNSAFE_NAME_CHARS.sub("-", suffix))
         path = "/".join((*parts, stem))
-        taken = f"{path}{suffix}".casefold()
-        number = self._taken.get(taken, 0)
-        self._taken[taken] = number + 1
+        folded_path = f"{path}{suffix}".casefold()
+        number = self._path_counts.get(folded_path, 0)
+        self._path_counts[folded_path] = number + 1
         if not number:
             return path + suffix
         if not suffix:
             suffix = PurePosixPath(path).suffix
             path = path.removesuffix(suffix)
-        return self.place(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
+        return self.reserve_path(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
 
     def write_note(self, path: str, key: str, note: Note) -> None:
         """Write a note to `path` as Markdown with front matter.
 
         `key` is the note's id, by which a repeated import updates the same item.
         """
-        if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
+        if note.privacy_field is None and note.body.lstrip().startswith(("---", "+++")):
             # The note's own front matter becomes body text, but an audience limit in it still applies.
-            stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
-            if stated not in (None, "public"):
-                note.held_back = ("private", "true")
-        if note.held_back is not None and path not in self.private:
-            self.omissions.add(_HELD_BACK, note.title or note.url or path)
-        self.written.append(NoteFacts(path, note.title, note.created, note.body[:_BEGINNING_CHARS]))
-        self.write(path, key, note_text(note).encode("utf-8", "replace"))
-        self.notes += 1
+            audience = determine_audience(read_front_matter(note.body.lstrip()).entries).audience
+            if audience not in (None, "public"):
+                note.privacy_field = ("private", "true")
+        if note.privacy_field is not None and path not in self.private:
+            self.omissions.add(_PRIVATE_ENTRIES, note.title or note.url or path)
+        self.written_notes.append(NoteSummary(path, note.title, note.created, note.body[:_BEGINNING_CHARS]))
+        self.write_page(path, key, format_note(note).encode("utf-8", "replace"))
+        self.note_count += 1
 
-    def write(self, path: str, key: str, data: bytes) -> None:
+    def write_page(self, path: str, key: str, data: bytes) -> None:
         """Write a new page at `path`. `key` is its id, by which a repeated import updates the same item."""
         self.pages.add(path)
-        with self.create(path, key) as file:
-            self.spend(len(data))
+        with self.create_file(path, key) as file:
+            self.count_bytes(len(data))
             file.write(data)
 
-    def create(self, path: str, key: str) -> IO[bytes]:
+    def create_file(self, path: str, key: str) -> IO[bytes]:
         """Open a new file for writing. `key` is its id, by which a repeated import updates the same item.
 
-        Call `spend` before each write, to check the free disk space.
+        Call `count_bytes` before each write, to check the free disk space.
 
         Raises:
             CaptureError: the export has too many entries.
@@ -155,84 +155,86 @@ class ConversionOutput:
         self.keys[path] = key
         return target.open("xb")
 
-    def spend(self, size: int) -> None:
+    def count_bytes(self, size: int) -> None:
         """Count bytes about to be written, and check the free disk space now and then.
 
         Raises:
             DomainError: the disk would be full.
         """
-        self._unchecked += size
-        if self._unchecked >= _ROOM_STEP:
+        self._unchecked_bytes += size
+        if self._unchecked_bytes >= _SPACE_CHECK_BYTES:
             # Each file is copied into the store afterwards.
-            self.check_room(2 * self._unchecked)
-            self._unchecked = 0
+            self.check_disk_space(2 * self._unchecked_bytes)
+            self._unchecked_bytes = 0
 
-    def failed(self, entry: str, problem: str) -> None:
+    def report_failure(self, entry: str, problem: str) -> None:
         """Report an entry that cannot be read. The import continues with the others."""
         self.problems.append(FailedFile(f"{self.name}/{entry}", problem))
 
-    def left_out(self, count: int, reason: str) -> None:
+    def report_skipped(self, count: int, reason: str) -> None:
         """Tell the user how many entries are skipped on purpose, and why."""
         if count:
-            self.remarks.append(f"{amounts.count(count, 'entry is', 'entries are')} left out: {reason}")
+            self.notices.append(f"{amounts.count(count, 'entry is', 'entries are')} left out: {reason}")
 
 
-def title_in(text: str) -> str:
+def title_from_text(text: str) -> str:
     """Make a title from the first line of a note's text."""
     line = first_line(text, strip="#") or "Untitled"
-    return line if len(line) <= _TITLE_CHARS else f"{line[: _TITLE_CHARS - 1]}…"
+    return line if len(line) <= _MAX_TITLE_CHARS else f"{line[: _MAX_TITLE_CHARS - 1]}…"
 
 
-def note_text(note: Note) -> str:
+def format_note(note: Note) -> str:
     """Format a note as Markdown with front matter."""
-    fields = [f"title: {_quoted(note.title)}"] if note.title.strip() else []
+    fields = [f"title: {_quote_value(note.title)}"] if note.title.strip() else []
     if note.created is not None:
-        fields.append(f"created: {_moment(note.created)}")
+        fields.append(f"created: {_format_timestamp(note.created)}")
     if note.tags:
-        fields.append(f"tags: [{', '.join(map(_quoted, dict.fromkeys(note.tags)))}]")
+        fields.append(f"tags: [{', '.join(map(_quote_value, dict.fromkeys(note.tags)))}]")
     if note.url:
-        fields.append(f"url: {_quoted(note.url)}")
+        fields.append(f"url: {_quote_value(note.url)}")
     if note.kind:
         fields.append(f"kind: {note.kind}")
     if note.aliases:
-        fields.append(f"aliases: [{', '.join(map(_quoted, note.aliases))}]")
-    if note.held_back is not None:
-        fields.append(f"{note.held_back[0]}: {_quoted(note.held_back[1])}")
+        fields.append(f"aliases: [{', '.join(map(_quote_value, note.aliases))}]")
+    if note.privacy_field is not None:
+        fields.append(f"{note.privacy_field[0]}: {_quote_value(note.privacy_field[1])}")
     if not fields:
         return note.body
     return "\n".join(("---", *fields, "---", note.body.strip("\n"), ""))
 
 
-def _quoted(text: str) -> str:
+def _quote_value(text: str) -> str:
     # Joiners belong to emoji and to Persian words.
     plain = "".join(char if char.isprintable() or char in "\u200c\u200d" else " " for char in text)
     return json.dumps(" ".join(plain.split()), ensure_ascii=False)
 
 
-def _moment(ms: int) -> str:
+def _format_timestamp(ms: int) -> str:
     try:
         return (_EPOCH + timedelta(milliseconds=ms)).strftime("%Y-%m-%dT%H:%M:%SZ")
     except OverflowError:
         return ""
 
 
-def file_name(text: str) -> str:
+def to_file_name(text: str) -> str:
     """Turn any text into a safe file name: not hidden, without slashes, and not too long."""
-    plain = " ".join(_NOT_IN_NAMES.sub("-", text).split()).lstrip(". ")
+    plain = " ".join(_UNSAFE_NAME_CHARS.sub("-", text).split()).lstrip(". ")
     plain = system.allowed_name(plain)
     data = plain.encode("utf-8", "replace")
-    if len(data) <= _NAME_BYTES:
+    if len(data) <= _MAX_NAME_BYTES:
         return data.decode("utf-8").rstrip(". ")
-    end = PurePosixPath(plain).suffix.encode("utf-8", "replace")[:16]
-    return (data[: _NAME_BYTES - len(end)] + end).decode("utf-8", "ignore")
+    suffix = PurePosixPath(plain).suffix.encode("utf-8", "replace")[:16]
+    return (data[: _MAX_NAME_BYTES - len(suffix)] + suffix).decode("utf-8", "ignore")
 
 
-def href(path: str, beside: str) -> str:
-    """Build the relative URL that leads from the file `beside` to the file `path`."""
-    relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(beside)}")
-    return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
+def relative_href(path: str, from_path: str) -> str:
+    """Build the relative URL that leads from the file `from_path` to the file `path`."""
+    relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(from_path)}")
+    return _UNSAFE_HREF_CHARS.sub(
+        lambda match: "".join(f"%{byte:02X}" for byte in match[0].encode()), relative
+    )
 
 
-def key_of(*parts: str) -> str:
+def make_import_key(*parts: str) -> str:
     """Hash strings into an id for an exported file, by which a repeated import updates the same item."""
     return blake2b("\0".join(parts).encode("utf-8", "replace"), digest_size=16).hexdigest()

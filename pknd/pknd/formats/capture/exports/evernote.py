@@ -20,17 +20,17 @@ from typing import IO
 from xml.parsers import expat
 
 from pkn_protocol.media_types import suffix_for
-from pknd.formats.capture.exports.conversion import ConversionOutput, Note, href, key_of
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, make_import_key, relative_href
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml, parsed_html
-from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
+from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
 _READ_BYTES = 256 * 1024
-_CONTENT_CHARS = 64 * 1024 * 1024
-_FIELD_CHARS = 64 * 1024
-_ATTACHMENTS = "attachments"
-_TO_NOTE = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
+_MAX_CONTENT_CHARS = 64 * 1024 * 1024
+_MAX_FIELD_CHARS = 64 * 1024
+_ATTACHMENTS_FOLDER = "attachments"
+_NOTE_LINK = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
 _NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MAX_XML_ERRORS = 1000
 """Limit on the XML errors skipped. Evernote itself writes some notes that are not well-formed."""
@@ -46,11 +46,11 @@ _FIELDS = frozenset(
 class _Task:
     title: str = ""
     group: str = ""
-    due: str = ""
+    due_date: str = ""
     is_done: bool = False
 
-    def line(self) -> str:
-        due = f" (due {self.due[:4]}-{self.due[4:6]}-{self.due[6:8]})" if self.due else ""
+    def to_markdown(self) -> str:
+        due = f" (due {self.due_date[:4]}-{self.due_date[4:6]}-{self.due_date[6:8]})" if self.due_date else ""
         return f"- [{'x' if self.is_done else ' '}] {self.title}{due}"
 
 
@@ -61,7 +61,7 @@ class _Attachment:
     file: IO[bytes]
     path: Path
     digest: object = field(default_factory=lambda: md5(usedforsecurity=False))
-    rest: bytes = b""  # base64 characters that the next read will complete
+    pending_base64: bytes = b""  # base64 characters that the next read will complete
     mime: str = ""
     name: str = ""
     is_damaged: bool = False
@@ -69,49 +69,51 @@ class _Attachment:
 
 def convert_evernote(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes of an Evernote notebook as Markdown files. Yield the count so far."""
-    reader = _NotebookReader(notebook_of(path), out)
-    start, line, around = 0, 1, b""
+    reader = _NotebookReader(notebook_name(path), out)
+    start, line, open_tags = 0, 1, b""
     with path.open("rb") as file, closing(reader):
-        for damages in count():
-            parser = _parser(reader, around)
+        for error_count in count():
+            parser = _create_parser(reader, open_tags)
             try:
-                yield from _parse(file, parser, out)
+                yield from _feed_parser(file, parser, out)
                 break
             except expat.ExpatError as error:
                 parser.buffer_text = False  # hands over the text before the damage
                 line += error.lineno - 1
-                file.seek(start + max(parser.ErrorByteIndex - len(around), 1))
-            found = _skip_to_field(file) if damages < _MAX_XML_ERRORS else None
-            if found is None:
-                if not out.notes:
+                file.seek(start + max(parser.ErrorByteIndex - len(open_tags), 1))
+            next_field = _skip_to_field(file) if error_count < _MAX_XML_ERRORS else None
+            if next_field is None:
+                if not out.note_count:
                     raise CaptureError("damaged", f"{out.name} is damaged at line {line}", "export it again")
-                out.failed(f"line {line}", "the file is damaged here; what stands before was read")
+                out.report_failure(f"line {line}", "the file is damaged here; what stands before was read")
                 break
-            tag, skipped_lines = found
-            around = reader.resume(line, within_note=tag != b"<note>")
+            tag, skipped_lines = next_field
+            open_tags = reader.recover_from_error(line, within_note=tag != b"<note>")
             start, line = file.tell(), line + skipped_lines
-    reader.settle_keys()
+    reader.assign_keys()
 
 
-def _parser(reader: _NotebookReader, around: bytes) -> expat.XMLParserType:
+def _create_parser(reader: _NotebookReader, open_tags: bytes) -> expat.XMLParserType:
     """Make an XML parser that passes tags and text to `reader`.
 
-    To continue after an XML error, pass the tags that are still open as `around`, such as `<en-export>`.
+    To continue after an XML error, pass the tags that are still open as `open_tags`, such as `<en-export>`.
     """
     parser = expat.ParserCreate()
-    parser.Parse(around, False)
+    parser.Parse(open_tags, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
-    parser.StartElementHandler, parser.EndElementHandler = reader.start, reader.end
-    parser.CharacterDataHandler, parser.EntityDeclHandler = reader.text, reader.entity
+    parser.StartElementHandler, parser.EndElementHandler = reader.on_start_tag, reader.on_end_tag
+    parser.CharacterDataHandler, parser.EntityDeclHandler = reader.on_text, reader.on_entity
     return parser
 
 
-def _parse(file: IO[bytes], parser: expat.XMLParserType, out: ConversionOutput) -> Generator[int, None, None]:
+def _feed_parser(
+    file: IO[bytes], parser: expat.XMLParserType, out: ConversionOutput
+) -> Generator[int, None, None]:
     while data := file.read(_READ_BYTES):
-        before = out.notes
+        count_before = out.note_count
         parser.Parse(data, False)
-        if out.notes > before:
-            yield out.notes
+        if out.note_count > count_before:
+            yield out.note_count
     parser.Parse(b"", True)
 
 
@@ -121,16 +123,16 @@ def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
     Return that tag and the number of skipped lines, or None if the file ends first.
     """
     data, lines = b"", 0
-    while more := file.read(_READ_BYTES):
-        data = data[-len(b"<resource>") :] + more
-        lines += more.count(b"\n")
-        if found := _NEXT_FIELD.search(data):
-            file.seek(found.start() - len(data), os.SEEK_CUR)
-            return found[0], lines - data.count(b"\n", found.start())
+    while chunk := file.read(_READ_BYTES):
+        data = data[-len(b"<resource>") :] + chunk
+        lines += chunk.count(b"\n")
+        if match := _NEXT_FIELD.search(data):
+            file.seek(match.start() - len(data), os.SEEK_CUR)
+            return match[0], lines - data.count(b"\n", match.start())
     return None
 
 
-def notebook_of(path: Path) -> str:
+def notebook_name(path: Path) -> str:
     """Return a notebook's name: its file name, without the " (1)" that browsers add to downloads."""
     return re.sub(r"\s*\(\d{1,3}\)$", "", path.stem) or path.stem
 
@@ -139,49 +141,49 @@ class _NotebookReader:
     def __init__(self, notebook: str, out: ConversionOutput) -> None:
         self._notebook = notebook
         self._out = out
-        self._open: list[str] = []
-        self._said: list[str] = []
-        self._chars = 0
+        self._open_tags: list[str] = []
+        self._text_chunks: list[str] = []
+        self._char_count = 0
         self._note = Note("")
         self._content = ""
         self._tags: list[str] = []
         self._tasks: list[_Task] = []
         self._media: dict[str, tuple[str, str]] = {}
         self._attachment: _Attachment | None = None
-        self._attached: dict[str, str] = {}
+        self._attachment_paths: dict[str, str] = {}
         """Paths of the attachments written so far, by MD5 digest."""
-        self._made = defaultdict[str, list[tuple[str, str]]](list)
+        self._notes_by_time = defaultdict[str, list[tuple[str, str]]](list)
         """Paths and titles of notes, by creation time."""
 
-    def entity(self, name: str, *_: object) -> None:
+    def on_entity(self, name: str, *_: object) -> None:
         raise CaptureError(
             "hostile", f"{self._out.name} declares entities of its own ({name[:40]}), as no export does"
         )
 
-    def resume(self, line: int, *, within_note: bool) -> bytes:
+    def recover_from_error(self, line: int, *, within_note: bool) -> bytes:
         """Report an XML error at `line`, and prepare to read on behind it with a new parser.
 
         `within_note` is True if reading goes on in the same note. Return the start tags to feed the new
         parser first, such as `<en-export><note>`.
         """
         self.close()
-        if "note" not in self._open:
-            self.start("note", {})
-        elif self._open[-1] in ("title", "content"):
-            self.end(self._open[-1])
+        if "note" not in self._open_tags:
+            self.on_start_tag("note", {})
+        elif self._open_tags[-1] in ("title", "content"):
+            self.on_end_tag(self._open_tags[-1])
         note = f'"{self._note.title}"' if self._note.title else "a note"
-        self._out.failed(f"line {line}", f"the file is damaged here; {note} may lack a part")
+        self._out.report_failure(f"line {line}", f"the file is damaged here; {note} may lack a part")
         if self._content and not within_note:
-            self._end_of_note()
-        self._open = ["en-export", "note"] if within_note else ["en-export"]
-        return "".join(f"<{name}>" for name in self._open).encode()
+            self._finish_note()
+        self._open_tags = ["en-export", "note"] if within_note else ["en-export"]
+        return "".join(f"<{name}>" for name in self._open_tags).encode()
 
-    def start(self, name: str, _: dict[str, str]) -> None:
-        if self._open[-1:] == ["content"]:
+    def on_start_tag(self, name: str, _: dict[str, str]) -> None:
+        if self._open_tags[-1:] == ["content"]:
             # CDATA within the note has ended the one around it.
-            self._content += "".join(self._said).lstrip()
-        self._open.append(name)
-        self._said, self._chars = [], 0
+            self._content += "".join(self._text_chunks).lstrip()
+        self._open_tags.append(name)
+        self._text_chunks, self._char_count = [], 0
         if name == "note":
             self._note, self._content = Note(""), ""
             self._tags, self._tasks, self._media = [], [], {}
@@ -192,144 +194,150 @@ class _NotebookReader:
             path = self._out.folder / ".attachment"
             self._attachment = _Attachment(path.open("wb"), path)
 
-    def text(self, data: str) -> None:
-        name = self._open[-1] if self._open else ""
+    def on_text(self, data: str) -> None:
+        name = self._open_tags[-1] if self._open_tags else ""
         if name == "data" and self._attachment is not None:
-            self._decode(self._attachment, data)
+            self._decode_chunk(self._attachment, data)
         elif name == "content" or name in _FIELDS:
-            self._chars += len(data)
-            if self._chars <= (_CONTENT_CHARS if name == "content" else _FIELD_CHARS):
-                self._said.append(data)
+            self._char_count += len(data)
+            if self._char_count <= (_MAX_CONTENT_CHARS if name == "content" else _MAX_FIELD_CHARS):
+                self._text_chunks.append(data)
 
-    def end(self, name: str) -> None:
-        self._open.pop()
-        said, self._said = "".join(self._said).strip(), []
-        within = self._open[-1] if self._open else ""
-        if within == "task":
-            self._end_of_task(name, said)
+    def on_end_tag(self, name: str) -> None:
+        self._open_tags.pop()
+        text, self._text_chunks = "".join(self._text_chunks).strip(), []
+        parent_tag = self._open_tags[-1] if self._open_tags else ""
+        if parent_tag == "task":
+            self._set_task_field(name, text)
         elif name == "resource":
-            self._end_of_attachment()
+            self._finish_attachment()
         elif name == "note":
-            self._end_of_note()
+            self._finish_note()
         elif self._attachment is not None:
             if name == "mime":
-                self._attachment.mime = said
+                self._attachment.mime = text
             elif name == "file-name":
-                self._attachment.name = said
+                self._attachment.name = text
         elif name == "content":
-            self._content += said
-        elif name == "title" and within == "note":
-            self._note.title = said
-        elif name == "created" and within == "note":
-            self._note.created = moment_of(said)
+            self._content += text
+        elif name == "title" and parent_tag == "note":
+            self._note.title = text
+        elif name == "created" and parent_tag == "note":
+            self._note.created = parse_date(text)
         elif name == "tag":
-            self._tags.append(said)
-        elif name == "source-url" and said.startswith(("http://", "https://")):
-            self._note.url, self._note.kind = said, "note"
+            self._tags.append(text)
+        elif name == "source-url" and text.startswith(("http://", "https://")):
+            self._note.url, self._note.kind = text, "note"
 
-    def _end_of_task(self, name: str, said: str) -> None:
+    def _set_task_field(self, name: str, text: str) -> None:
         task = self._tasks[-1]
         if name == "title":
-            task.title = " ".join(said.split())
+            task.title = " ".join(text.split())
         elif name == "taskStatus":
-            task.is_done = said == "completed"
-        elif name == "dueDate" and re.match(r"\d{8}", said):
-            task.due = said
+            task.is_done = text == "completed"
+        elif name == "dueDate" and re.match(r"\d{8}", text):
+            task.due_date = text
         elif name == "taskGroupNoteLevelID":
-            task.group = said
+            task.group = text
 
-    def _decode(self, one: _Attachment, data: str) -> None:
-        signs = one.rest + "".join(data.split()).encode("ascii", "replace")
-        end = len(signs) - len(signs) % 4
-        one.rest = signs[end:]
+    def _decode_chunk(self, attachment: _Attachment, data: str) -> None:
+        encoded = attachment.pending_base64 + "".join(data.split()).encode("ascii", "replace")
+        end = len(encoded) - len(encoded) % 4
+        attachment.pending_base64 = encoded[end:]
         try:
-            decoded = b64decode(signs[:end], validate=True)
+            decoded = b64decode(encoded[:end], validate=True)
         except BadBase64:
-            one.is_damaged = True
+            attachment.is_damaged = True
             return
-        self._out.spend(len(decoded))
-        one.digest.update(decoded)  # type: ignore[attr-defined]
-        one.file.write(decoded)
+        self._out.count_bytes(len(decoded))
+        attachment.digest.update(decoded)  # type: ignore[attr-defined]
+        attachment.file.write(decoded)
 
-    def _end_of_attachment(self) -> None:
-        one = self._attachment
-        if one is None:
+    def _finish_attachment(self) -> None:
+        attachment = self._attachment
+        if attachment is None:
             return
-        one.file.close()
-        name = one.name or f"{self._note.title or 'attachment'}{suffix_for(one.mime)}"
-        if one.is_damaged or one.rest:
-            self._out.failed(name, f'the attachment of "{self._note.title}" is damaged')
+        attachment.file.close()
+        name = attachment.name or f"{self._note.title or 'attachment'}{suffix_for(attachment.mime)}"
+        if attachment.is_damaged or attachment.pending_base64:
+            self._out.report_failure(name, f'the attachment of "{self._note.title}" is damaged')
             self.close()
             return
-        digest: str = one.digest.hexdigest()  # type: ignore[attr-defined]
-        if digest not in self._attached:
-            path = self._out.place((self._notebook, _ATTACHMENTS), name)
-            self._out.create(path, key_of(_ATTACHMENTS, digest)).close()
-            one.path.replace(self._out.folder / path)
-            self._attached[digest] = path
-        self._media[digest] = name, one.mime
+        digest: str = attachment.digest.hexdigest()  # type: ignore[attr-defined]
+        if digest not in self._attachment_paths:
+            path = self._out.reserve_path((self._notebook, _ATTACHMENTS_FOLDER), name)
+            self._out.create_file(path, make_import_key(_ATTACHMENTS_FOLDER, digest)).close()
+            attachment.path.replace(self._out.folder / path)
+            self._attachment_paths[digest] = path
+        self._media[digest] = name, attachment.mime
         self.close()
 
-    def _end_of_note(self) -> None:
+    def _finish_note(self) -> None:
         note = self._note
         note.title = " ".join(note.title.split()) or "Untitled"
-        path = self._out.place((self._notebook,), note.title, ".md")
-        shown: set[str] = set()
+        path = self._out.reserve_path((self._notebook,), note.title, ".md")
+        used_ids: set[str] = set()
 
         def replace(element: Element) -> str | None:
-            return self._replaced(element, path, shown)
+            return self._convert_element(element, path, used_ids)
 
         body = markdown_of_xhtml(self._content, replace) if self._content else ""
-        expected = shown_text(
-            parsed_html(self._content[max(self._content.find("<en-note"), 0) :]), _is_no_prose
+        expected = displayed_text(
+            parsed_html(self._content[max(self._content.find("<en-note"), 0) :]), _is_non_text
         )
         self._out.omissions.add_lost_words(note.title, lost_words(expected, body))
-        rest = [self._link(digest, path) for digest in self._media if digest not in shown]
-        tasks = [task.line() for task in self._tasks if task.title and task.group not in shown]
-        note.body = "\n\n".join(part for part in (body, "\n".join(tasks), "\n\n".join(rest)) if part)
+        extra_links = [
+            self._attachment_link(digest, path) for digest in self._media if digest not in used_ids
+        ]
+        tasks = [task.to_markdown() for task in self._tasks if task.title and task.group not in used_ids]
+        note.body = "\n\n".join(part for part in (body, "\n".join(tasks), "\n\n".join(extra_links)) if part)
         note.tags = self._tags
         self._out.write_note(path, "", note)
-        self._made[str(note.created)].append((path, note.title))
+        self._notes_by_time[str(note.created)].append((path, note.title))
 
-    def _replaced(self, element: Element, path: str, shown: set[str]) -> str | None:
+    def _convert_element(self, element: Element, path: str, used_ids: set[str]) -> str | None:
         """Convert an Evernote-specific element, such as a checkbox, to Markdown. Return None for plain HTML.
 
-        `path` is the note's file. `shown` collects the ids of the attachments and task lists in its text.
+        `path` is the note's file. `used_ids` collects the ids of the attachments and task lists in its text.
         """
         name = str(element.tag).rpartition("}")[2]
         if name == "en-media":
             digest = (element.get("hash") or "").lower()
-            shown.add(digest)
-            return self._link(digest, path) if digest in self._media else "*(missing attachment)*"
+            used_ids.add(digest)
+            return self._attachment_link(digest, path) if digest in self._media else "*(missing attachment)*"
         if name == "en-todo":
             return "[x] " if element.get("checked") == "true" else "[ ] "
         if name == "en-crypt":
             return "*(encrypted in Evernote)*"
-        if name == "a" and _TO_NOTE.match(element.get("href") or ""):
+        if name == "a" and _NOTE_LINK.match(element.get("href") or ""):
             title = re.sub(r"[\[\]|]", " ", "".join(element.itertext()))
             return f"[[{' '.join(title.split())}]]" if title.strip() else ""
         if name == "div" and "--en-task-group:true" in (
             style := "".join((element.get("style") or "").split())
         ):
-            found = re.search(r"--en-id:([^;]+)", style)
-            group = found[1] if found else ""
-            shown.add(group)
-            return "\n".join(task.line().removeprefix("- ") for task in self._tasks if task.group == group)
+            id_match = re.search(r"--en-id:([^;]+)", style)
+            group = id_match[1] if id_match else ""
+            used_ids.add(group)
+            return "\n".join(
+                task.to_markdown().removeprefix("- ") for task in self._tasks if task.group == group
+            )
         return None  # plain HTML
 
-    def _link(self, digest: str, beside: str) -> str:
+    def _attachment_link(self, digest: str, note_path: str) -> str:
         name, mime = self._media[digest]
-        words = re.sub(r"[\[\]]", "", name)
-        return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
+        label = re.sub(r"[\[\]]", "", name)
+        return f"{'!' if mime.startswith('image/') else ''}[{label}]({relative_href(self._attachment_paths[digest], note_path)})"
 
-    def settle_keys(self) -> None:
+    def assign_keys(self) -> None:
         """Give each note an id by which a later import recognises the same note."""
-        for created, notes in self._made.items():
-            seen: dict[str, int] = {}
+        for created, notes in self._notes_by_time.items():
+            title_counts: dict[str, int] = {}
             for path, title in notes:
-                number = seen[title] = seen.get(title, 0) + 1
-                alone = len(notes) == 1 and created != "None"
-                self._out.keys[path] = key_of(created) if alone else key_of(created, title, str(number))
+                number = title_counts[title] = title_counts.get(title, 0) + 1
+                is_unique = len(notes) == 1 and created != "None"
+                self._out.keys[path] = (
+                    make_import_key(created) if is_unique else make_import_key(created, title, str(number))
+                )
 
     def close(self) -> None:
         """Close and delete the temporary file of an unfinished attachment."""
@@ -339,6 +347,6 @@ class _NotebookReader:
             self._attachment = None
 
 
-def _is_no_prose(element: Element) -> bool:
+def _is_non_text(element: Element) -> bool:
     """Recognise encrypted text, and the notice that stands for a list of tasks."""
     return element.tag == "en-crypt" or "--en-task-group" in element.get("style", "")

@@ -12,42 +12,50 @@ from collections.abc import Generator, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from pknd.formats.capture.exports.conversion import MAX_ENTRIES, TRASH, ConversionOutput, Note, href
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.exports.conversion import (
+    MAX_ENTRIES,
+    TRASHED_ENTRIES,
+    ConversionOutput,
+    Note,
+    relative_href,
+)
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
-from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
+from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_NOTE, _NOTEBOOK, _RESOURCE, _TAG, _TAG_OF_NOTE = "1", "2", "4", "5", "6"
+_TYPE_NOTE, _TYPE_NOTEBOOK, _TYPE_RESOURCE, _TYPE_TAG, _TYPE_NOTE_TAG = "1", "2", "4", "5", "6"
 _ID = re.compile(r"[0-9a-f]{32}")
 _LINK = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
-_TEXT_BYTES = 64 * 1024 * 1024
+_MAX_TEXT_BYTES = 64 * 1024 * 1024
 _COPY_BYTES = 1024 * 1024
 _MAX_LEVELS = 32
-_HTML = "2"
+_MARKUP_HTML = "2"
 
 
 @dataclass(slots=True)
-class _Contents:
+class _ArchiveIndex:
     """Index of the notebooks, tags, notes and attachments in a Joplin archive."""
 
     notebooks: dict[str, tuple[str, str]] = field(default_factory=dict)
     tags: dict[str, str] = field(default_factory=dict)
-    tagged: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    note_tags: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     notes: dict[str, tuple[str, str]] = field(default_factory=dict)
     resources: dict[str, str] = field(default_factory=dict)
     paths: dict[str, str] = field(default_factory=dict)  # the output path of each note and attachment
 
-    def notebook(self, number: str) -> list[str]:
-        """Return the names from the top notebook down to the one with the id `number`: ["Work", "Trips"]."""
+    def notebook_path(self, notebook_id: str) -> list[str]:
+        """Return the names from the top notebook down to the one with the id `notebook_id`: ["Work",
+        "Trips"].
+        """
         names: list[str] = []
-        while number in self.notebooks and len(names) < _MAX_LEVELS:
-            name, number = self.notebooks[number]
+        while notebook_id in self.notebooks and len(names) < _MAX_LEVELS:
+            name, notebook_id = self.notebooks[notebook_id]
             names.insert(0, name)
         return names
 
 
-def is_joplin(path: Path) -> bool:
+def is_joplin_archive(path: Path) -> bool:
     """Tell whether a tar archive begins with a note or attachment of Joplin."""
     try:
         with tarfile.open(path, "r:") as archive:
@@ -55,101 +63,101 @@ def is_joplin(path: Path) -> bool:
             if member is None or not member.isfile():
                 return False
             file = archive.extractfile(member)
-            return file is not None and ("/" in member.name or b"\ntype_: " in file.read(_TEXT_BYTES))
+            return file is not None and ("/" in member.name or b"\ntype_: " in file.read(_MAX_TEXT_BYTES))
     except (tarfile.TarError, EOFError):
         return False
 
 
 def convert_joplin(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and attachments of a Joplin export as files. Yield the count of notes so far."""
-    contents = _Contents()
+    index = _ArchiveIndex()
     try:
-        for member, archive in _members(path, out):
-            if _is_text(member):
-                _index_entry(_read(archive, member), contents)
-        for number, (title, notebook) in contents.notes.items():
-            contents.paths[number] = out.place(contents.notebook(notebook), title, ".md")
-        for member, archive in _members(path, out):
-            if _is_text(member):
-                _write_note(_read(archive, member), contents, out)
-                if out.notes % 100 == 0:
-                    yield out.notes
-            elif member.isfile() and (number := PurePosixPath(member.name).stem) in contents.resources:
-                _write_resource(archive, member, number, contents, out)
+        for member, archive in _iter_members(path, out):
+            if _is_text_entry(member):
+                _index_entry(_read_member(archive, member), index)
+        for entry_id, (title, notebook) in index.notes.items():
+            index.paths[entry_id] = out.reserve_path(index.notebook_path(notebook), title, ".md")
+        for member, archive in _iter_members(path, out):
+            if _is_text_entry(member):
+                _write_note(_read_member(archive, member), index, out)
+                if out.note_count % 100 == 0:
+                    yield out.note_count
+            elif member.isfile() and (entry_id := PurePosixPath(member.name).stem) in index.resources:
+                _write_resource(archive, member, entry_id, index, out)
     except (tarfile.TarError, EOFError) as error:
         raise CaptureError("damaged", f"{out.name} is damaged: {error}", "export it again") from None
 
 
-def _members(path: Path, out: ConversionOutput) -> Iterator[tuple[tarfile.TarInfo, tarfile.TarFile]]:
+def _iter_members(path: Path, out: ConversionOutput) -> Iterator[tuple[tarfile.TarInfo, tarfile.TarFile]]:
     with tarfile.open(path, "r:") as archive:
-        seen = 0
+        member_count = 0
         while (member := archive.next()) is not None:
             # Else the archive remembers each of them.
             archive.members.clear()  # type: ignore[attr-defined]
-            seen += 1
-            if seen > 2 * MAX_ENTRIES:
+            member_count += 1
+            if member_count > 2 * MAX_ENTRIES:
                 raise CaptureError(
                     "too-large", f"{out.name} has more than {MAX_ENTRIES:,} entries", "export it in parts"
                 )
             yield member, archive
 
 
-def _is_text(member: tarfile.TarInfo) -> bool:
+def _is_text_entry(member: tarfile.TarInfo) -> bool:
     name = PurePosixPath(member.name)
     return member.isfile() and name.suffix == ".md" and _ID.fullmatch(name.stem) is not None
 
 
-def _read(archive: tarfile.TarFile, member: tarfile.TarInfo) -> str:
+def _read_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> str:
     file = archive.extractfile(member)
-    return "" if file is None else file.read(_TEXT_BYTES).decode("utf-8", "replace")
+    return "" if file is None else file.read(_MAX_TEXT_BYTES).decode("utf-8", "replace")
 
 
-def _parted(text: str) -> tuple[str, str, dict[str, str]]:
+def _split_entry(text: str) -> tuple[str, str, dict[str, str]]:
     """Split a Joplin entry into its title, its body and the metadata lines at its end."""
-    said, _, below = text.rstrip().rpartition("\n\n")
-    fields = dict(_field(line) for line in below.split("\n") if ":" in line)
-    title, _, body = said.partition("\n\n")
+    content, _, metadata = text.rstrip().rpartition("\n\n")
+    fields = dict(_parse_field(line) for line in metadata.split("\n") if ":" in line)
+    title, _, body = content.partition("\n\n")
     return " ".join(title.split()), body, fields
 
 
-def _field(line: str) -> tuple[str, str]:
+def _parse_field(line: str) -> tuple[str, str]:
     name, _, value = line.partition(":")
     return name.strip(), value.strip()
 
 
-def _index_entry(text: str, contents: _Contents) -> None:
-    title, _, fields = _parted(text)
-    number, parent = fields.get("id", ""), fields.get("parent_id", "")
+def _index_entry(text: str, index: _ArchiveIndex) -> None:
+    title, _, fields = _split_entry(text)
+    entry_id, parent = fields.get("id", ""), fields.get("parent_id", "")
     match fields.get("type_"):
         case "1" if not _is_trash(fields):
-            contents.notes[number] = title or "Untitled", parent
+            index.notes[entry_id] = title or "Untitled", parent
         case "2":
-            contents.notebooks[number] = title, parent
+            index.notebooks[entry_id] = title, parent
         case "4":
-            contents.resources[number] = title or fields.get("filename", "")
+            index.resources[entry_id] = title or fields.get("filename", "")
         case "5":
-            contents.tags[number] = title
+            index.tags[entry_id] = title
         case "6":
-            contents.tagged[fields.get("note_id", "")].append(fields.get("tag_id", ""))
+            index.note_tags[fields.get("note_id", "")].append(fields.get("tag_id", ""))
 
 
 def _is_trash(fields: dict[str, str]) -> bool:
     return fields.get("deleted_time", "0") not in ("", "0") or fields.get("is_conflict") == "1"
 
 
-def _write_note(text: str, contents: _Contents, out: ConversionOutput) -> None:
-    title, body, fields = _parted(text)
-    number = fields.get("id", "")
-    path = contents.paths.get(number)
-    if fields.get("type_") == _NOTE and _is_trash(fields):
-        out.omissions.add(TRASH, title)
-    if fields.get("type_") != _NOTE or path is None or path in out.keys or _is_trash(fields):
+def _write_note(text: str, index: _ArchiveIndex, out: ConversionOutput) -> None:
+    title, body, fields = _split_entry(text)
+    note_id = fields.get("id", "")
+    path = index.paths.get(note_id)
+    if fields.get("type_") == _TYPE_NOTE and _is_trash(fields):
+        out.omissions.add(TRASHED_ENTRIES, title)
+    if fields.get("type_") != _TYPE_NOTE or path is None or path in out.keys or _is_trash(fields):
         return
     if fields.get("encryption_applied") == "1":
-        out.failed(path, "it is encrypted; let Joplin decrypt it and export again")
+        out.report_failure(path, "it is encrypted; let Joplin decrypt it and export again")
         return
-    if fields.get("markup_language") == _HTML:
-        expected, body = shown_text(parsed_html(body)), markdown_of_html(body)
+    if fields.get("markup_language") == _MARKUP_HTML:
+        expected, body = displayed_text(parsed_html(body)), markdown_of_html(body)
         out.omissions.add_lost_words(title, lost_words(expected, body))
     if fields.get("is_todo") == "1":
         is_done = fields.get("todo_completed", "0") not in ("", "0")
@@ -158,37 +166,41 @@ def _write_note(text: str, contents: _Contents, out: ConversionOutput) -> None:
     is_web = url.startswith(("http://", "https://"))
     note = Note(
         title,
-        _LINK.sub(lambda link: _href(link, path, contents, out), body),
-        moment_of(fields.get("user_created_time") or fields.get("created_time", "")),
-        [contents.tags[tag] for tag in contents.tagged.get(number, ()) if tag in contents.tags],
+        _LINK.sub(lambda link: _rewrite_link(link, path, index, out), body),
+        parse_date(fields.get("user_created_time") or fields.get("created_time", "")),
+        [index.tags[tag] for tag in index.note_tags.get(note_id, ()) if tag in index.tags],
         url if is_web else None,
         "note" if is_web else None,
     )
-    out.write_note(path, number, note)
+    out.write_note(path, note_id, note)
 
 
-def _href(link: re.Match[str], beside: str, contents: _Contents, out: ConversionOutput) -> str:
+def _rewrite_link(link: re.Match[str], note_path: str, index: _ArchiveIndex, out: ConversionOutput) -> str:
     target = link[1]
-    if target in contents.resources and target not in contents.paths:
-        contents.paths[target] = _place_resource(target, "", contents, out)
-    found = contents.paths.get(target)
-    return link[0] if found is None else href(found, beside) + (link[2] or "")
+    if target in index.resources and target not in index.paths:
+        index.paths[target] = _reserve_resource_path(target, "", index, out)
+    target_path = index.paths.get(target)
+    return link[0] if target_path is None else relative_href(target_path, note_path) + (link[2] or "")
 
 
-def _place_resource(number: str, suffix: str, contents: _Contents, out: ConversionOutput) -> str:
-    return out.place(("attachments",), contents.resources[number] or f"{number}{suffix}")
+def _reserve_resource_path(resource_id: str, suffix: str, index: _ArchiveIndex, out: ConversionOutput) -> str:
+    return out.reserve_path(("attachments",), index.resources[resource_id] or f"{resource_id}{suffix}")
 
 
 def _write_resource(
-    archive: tarfile.TarFile, member: tarfile.TarInfo, number: str, contents: _Contents, out: ConversionOutput
+    archive: tarfile.TarFile,
+    member: tarfile.TarInfo,
+    resource_id: str,
+    index: _ArchiveIndex,
+    out: ConversionOutput,
 ) -> None:
-    if number not in contents.paths:
+    if resource_id not in index.paths:
         suffix = PurePosixPath(member.name).suffix
-        contents.paths[number] = _place_resource(number, suffix, contents, out)
+        index.paths[resource_id] = _reserve_resource_path(resource_id, suffix, index, out)
     source = archive.extractfile(member)
-    if source is None or contents.paths[number] in out.keys:
+    if source is None or index.paths[resource_id] in out.keys:
         return
-    with out.create(contents.paths[number], number) as file:
+    with out.create_file(index.paths[resource_id], resource_id) as file:
         while data := source.read(_COPY_BYTES):
-            out.spend(len(data))
+            out.count_bytes(len(data))
             file.write(data)

@@ -9,27 +9,29 @@ from typing import Any
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.zips import read_entry
 
-Fields = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-def read_fields(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: ConversionOutput) -> Fields | None:
+def read_json_object(
+    archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: ConversionOutput
+) -> JsonObject | None:
     """Parse a file in a zip as a JSON object. If it is invalid, tell the user via `out` and return None."""
     try:
-        return fields_in(json.loads(read_entry(archive, entry, out.name), strict=False))
+        return as_dict(json.loads(read_entry(archive, entry, out.name), strict=False))
     except (ValueError, RecursionError):
-        out.failed(entry.filename, "it is not valid JSON; export it again")
+        out.report_failure(entry.filename, "it is not valid JSON; export it again")
         return None
 
 
-def fields_in(value: object) -> Fields:
+def as_dict(value: object) -> JsonObject:
     return value if isinstance(value, dict) else {}
 
 
-def text_in(fields: object, name: str) -> str:
-    value = fields_in(fields).get(name)
+def get_text(fields: object, name: str) -> str:
+    value = as_dict(fields).get(name)
     return value if isinstance(value, str) else ""
 
 
-def list_in(fields: object, name: str) -> list[object]:
-    value = fields_in(fields).get(name)
+def get_list(fields: object, name: str) -> list[object]:
+    value = as_dict(fields).get(name)
     return value if isinstance(value, list) else []

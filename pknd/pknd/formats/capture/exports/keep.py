@@ -16,30 +16,32 @@ from posixpath import basename, dirname, splitext
 from typing import IO
 
 from pknd.formats.capture.exports.conversion import (
-    STRAYS,
-    TRASH,
+    ORPHAN_FILES,
+    TRASHED_ENTRIES,
     ConversionOutput,
     Note,
-    href,
-    key_of,
-    title_in,
+    make_import_key,
+    relative_href,
+    title_from_text,
 )
-from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
+from pknd.formats.capture.exports.json_fields import JsonObject, as_dict, get_list, get_text, read_json_object
 from pknd.formats.capture.exports.unpacked import open_export
-from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, visible_files
+from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, read_entry_head, visible_files
 from pknd.formats.capture.parsed_content import CaptureError
 
-KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
+GOOGLE_KEEP_NOTE = re.compile(
+    r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL
+)
 _READ_BYTES = 1024 * 1024
 _MAX_ENTRIES = 200_000
-_SEARCHED_BYTES = 256 * 1024 * 1024
+_MAX_SEARCHED_BYTES = 256 * 1024 * 1024
 """Maximum bytes of a Takeout archive searched for a Keep note. An archive of photos may be 50 GB."""
 _MAX_COMPRESSION_RATIO = 300
-_FILES_TRIED = 3
+_MAX_SAMPLED_FILES = 3
 """Maximum number of JSON files examined per folder, since Google Photos has one for every picture."""
 
 
-class _Unpacked(gzip.GzipFile):
+class _BoundedGzipFile(gzip.GzipFile):
     def read(self, size: int | None = -1) -> bytes:
         # tarfile reads an extended header whole, whatever size it states.
         if size is None or not 0 <= size <= _READ_BYTES:
@@ -47,37 +49,39 @@ class _Unpacked(gzip.GzipFile):
         return super().read(size)
 
 
-_DAMAGE = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
+_ARCHIVE_ERRORS = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
 
 
-def keep_folder_in_tgz(path: Path) -> str | None:
+def find_keep_folder_in_tgz(path: Path) -> str | None:
     """Find the folder of Google Keep's notes in a .tgz archive, if it has one."""
     try:
-        for name, file in _files(path, _SEARCHED_BYTES):
+        for name, file in _iter_tgz_files(path, _MAX_SEARCHED_BYTES):
             if not name.startswith("Takeout/"):
                 break
-            if name.endswith(".json") and KEEP_NOTE.match(file.read(HEAD_BYTES).decode("utf-8", "ignore")):
+            if name.endswith(".json") and GOOGLE_KEEP_NOTE.match(
+                file.read(HEAD_BYTES).decode("utf-8", "ignore")
+            ):
                 return dirname(name)
-    except _DAMAGE:
+    except _ARCHIVE_ERRORS:
         return None
     return None
 
 
 def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Repack a Google Keep .tgz as a zip, and write its notes as files. Yield the count so far."""
-    folder, repacked = keep_folder_in_tgz(path), out.folder / ".repacked"
+    folder, repacked = find_keep_folder_in_tgz(path), out.folder / ".repacked"
     try:
         with zipfile.ZipFile(repacked, "x") as archive:
-            for name, file in _files(
-                path, max(_SEARCHED_BYTES, _MAX_COMPRESSION_RATIO * path.stat().st_size)
+            for name, file in _iter_tgz_files(
+                path, max(_MAX_SEARCHED_BYTES, _MAX_COMPRESSION_RATIO * path.stat().st_size)
             ):
                 # Files of other services stay empty: they are only counted.
                 with archive.open(name, "w", force_zip64=True) as entry:
                     while dirname(name) == folder and (data := file.read(_READ_BYTES)):
-                        out.spend(len(data))
+                        out.count_bytes(len(data))
                         entry.write(data)
                 yield 0
-    except _DAMAGE as error:
+    except _ARCHIVE_ERRORS as error:
         raise CaptureError("damaged", f"{out.name} cannot be read: {error}", "export it as a zip") from None
     else:
         yield from convert_keep(repacked, out)
@@ -85,12 +89,15 @@ def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, 
         repacked.unlink(missing_ok=True)
 
 
-def _files(path: Path, most_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
-    with _Unpacked(path) as unpacked, tarfile.open(fileobj=unpacked, mode="r:", errors="replace") as archive:
+def _iter_tgz_files(path: Path, max_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
+    with (
+        _BoundedGzipFile(path) as unpacked,
+        tarfile.open(fileobj=unpacked, mode="r:", errors="replace") as archive,
+    ):
         for number, member in enumerate(archive):
             if (
                 number > _MAX_ENTRIES
-                or member.offset_data + member.size > most_bytes
+                or member.offset_data + member.size > max_bytes
                 or len(member.name) > 4096
             ):
                 raise tarfile.ReadError("it is too large")
@@ -98,14 +105,16 @@ def _files(path: Path, most_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
                 yield member.name.removeprefix("./"), file
 
 
-def _keep_folder(archive: zipfile.ZipFile) -> str | None:
+def _find_keep_folder(archive: zipfile.ZipFile) -> str | None:
     """Find the folder of Google Keep's notes in a zip archive, if it has one."""
-    tried: dict[str, int] = {}
+    sample_counts: dict[str, int] = {}
     for entry in visible_files(archive):
         if entry.filename.endswith(".json") and entry.filename.count("/") <= 3:
             folder = dirname(entry.filename)
-            tried[folder] = tried.get(folder, 0) + 1
-            if tried[folder] <= _FILES_TRIED and KEEP_NOTE.match(head_of(archive, entry)):
+            sample_counts[folder] = sample_counts.get(folder, 0) + 1
+            if sample_counts[folder] <= _MAX_SAMPLED_FILES and GOOGLE_KEEP_NOTE.match(
+                read_entry_head(archive, entry)
+            ):
                 return folder
     return None
 
@@ -113,42 +122,51 @@ def _keep_folder(archive: zipfile.ZipFile) -> str | None:
 def convert_keep(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
     with open_export(path, out) as archive:
-        folder, files = _keep_folder(archive), visible_files(archive)
-        entries = [one for one in files if dirname(one.filename) == folder]
+        folder, files = _find_keep_folder(archive), visible_files(archive)
+        entries = [entry for entry in files if dirname(entry.filename) == folder]
         attachments = _Attachments(archive, entries, out)
         for entry in entries:
-            if not entry.filename.endswith(".json") or not (fields := read_fields(archive, entry, out)):
+            if not entry.filename.endswith(".json") or not (fields := read_json_object(archive, entry, out)):
                 continue
             if "isTrashed" not in fields:
-                out.omissions.add(STRAYS, basename(entry.filename))
+                out.omissions.add(ORPHAN_FILES, basename(entry.filename))
                 continue
-            note = _note(fields)
+            note = _parse_note(fields)
             if fields.get("isTrashed"):
-                out.omissions.add(TRASH, note.title)
+                out.omissions.add(TRASHED_ENTRIES, note.title)
                 continue
-            links = [attachments.link(one) for one in list_in(fields, "attachments")]
+            links = [
+                attachments.extract_and_link(attachment) for attachment in get_list(fields, "attachments")
+            ]
             note.body = "\n\n".join(filter(None, (note.body, *links)))
-            key = key_of(str(note.created), basename(entry.filename))
-            out.write_note(out.place((), note.title, ".md"), key, note)
-            yield out.notes
-        for name in attachments.unused():
-            out.omissions.add(STRAYS, name)
-        others = [one for one in files if dirname(one.filename) not in (folder, dirname(folder or ""))]
-        out.left_out(len(others), "not from Google Keep")
+            key = make_import_key(str(note.created), basename(entry.filename))
+            out.write_note(out.reserve_path((), note.title, ".md"), key, note)
+            yield out.note_count
+        for name in attachments.unused_names():
+            out.omissions.add(ORPHAN_FILES, name)
+        other_files = [
+            entry for entry in files if dirname(entry.filename) not in (folder, dirname(folder or ""))
+        ]
+        out.report_skipped(len(other_files), "not from Google Keep")
 
 
-def _note(fields: Fields) -> Note:
+def _parse_note(fields: JsonObject) -> Note:
     # Keep shows each line as a line.
-    text = re.sub(r"(?<=\S) *\n(?=.)", "  \n", text_in(fields, "textContent"))
-    tasks = list_in(fields, "listContent")
-    boxes = (f"- [{'x' if fields_in(one).get('isChecked') else ' '}] {text_in(one, 'text')}" for one in tasks)
-    urls = (text_in(one, "url") for one in list_in(fields, "annotations"))
+    text = re.sub(r"(?<=\S) *\n(?=.)", "  \n", get_text(fields, "textContent"))
+    tasks = get_list(fields, "listContent")
+    task_lines = (
+        f"- [{'x' if as_dict(task).get('isChecked') else ' '}] {get_text(task, 'text')}" for task in tasks
+    )
+    urls = (get_text(annotation, "url") for annotation in get_list(fields, "annotations"))
     microseconds = fields.get("createdTimestampUsec") or fields.get("userEditedTimestampUsec")
     return Note(
-        text_in(fields, "title").strip() or title_in(text or text_in(next(iter(tasks), None), "text")),
-        "\n\n".join(filter(None, (text, "\n".join(boxes), *(f"<{url}>" for url in urls if url not in text)))),
+        get_text(fields, "title").strip()
+        or title_from_text(text or get_text(next(iter(tasks), None), "text")),
+        "\n\n".join(
+            filter(None, (text, "\n".join(task_lines), *(f"<{url}>" for url in urls if url not in text)))
+        ),
         microseconds // 1000 if isinstance(microseconds, int) and microseconds > 0 else None,
-        [name for one in list_in(fields, "labels") if (name := text_in(one, "name"))],
+        [name for label in get_list(fields, "labels") if (name := get_text(label, "name"))],
     )
 
 
@@ -160,30 +178,34 @@ class _Attachments:
     ) -> None:
         self._archive, self._out = archive, out
         files = {
-            basename(one.filename): one for one in entries if not one.filename.endswith((".json", ".html"))
+            basename(entry.filename): entry
+            for entry in entries
+            if not entry.filename.endswith((".json", ".html"))
         }
         # A note may say .jpeg where the file is called .jpg.
-        self._entries = {splitext(name)[0]: one for name, one in files.items()} | files
+        self._entries = {splitext(name)[0]: entry for name, entry in files.items()} | files
         self._paths: dict[str, str] = {}
 
-    def unused(self) -> list[str]:
-        names = {basename(one.filename) for one in self._entries.values()}
+    def unused_names(self) -> list[str]:
+        names = {basename(entry.filename) for entry in self._entries.values()}
         return sorted(names - {*self._paths, "Labels.txt"})
 
-    def link(self, fields: object) -> str:
+    def extract_and_link(self, fields: object) -> str:
         """Return a Markdown link to an attachment, and extract its file from the zip on first use.
 
         `fields` is the JSON object that describes the attachment in a Google Keep note.
         """
-        stated = text_in(fields, "filePath")
-        entry = self._entries.get(stated) or self._entries.get(splitext(stated)[0])
+        file_path = get_text(fields, "filePath")
+        entry = self._entries.get(file_path) or self._entries.get(splitext(file_path)[0])
         if entry is None:
-            self._out.failed(stated, "this attachment is missing from the export")
+            self._out.report_failure(file_path, "this attachment is missing from the export")
             return "*(missing attachment)*"
         name = basename(entry.filename)
         if name not in self._paths:
-            self._paths[name] = self._out.place(("attachments",), name)
-            with self._out.create(self._paths[name], key_of(name, str(entry.CRC))) as file:
+            self._paths[name] = self._out.reserve_path(("attachments",), name)
+            with self._out.create_file(self._paths[name], make_import_key(name, str(entry.CRC))) as file:
                 copy_entry(self._archive, entry, file, self._out)
-        target = href(self._paths[name], "")
-        return f"![]({target})" if text_in(fields, "mimetype").startswith("image/") else f"[{name}]({target})"
+        target = relative_href(self._paths[name], "")
+        return (
+            f"![]({target})" if get_text(fields, "mimetype").startswith("image/") else f"[{name}]({target})"
+        )

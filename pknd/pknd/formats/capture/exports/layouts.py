@@ -17,128 +17,143 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
-from pknd.formats.capture.exports.signs import ExportLayout, Program
-from pknd.formats.capture.exports.unpacked import entries_in, read_head
-from pknd.formats.capture.exports.zips import GZIP_MARK, HEAD_BYTES, head_text, is_visible, visible_files
-from pknd.formats.capture.files.unreadable import is_foreign
-from pknd.formats.capture.notes.export_notes import NOTE_NAME
+from pknd.formats.capture.exports.signs import ExportLayout, SourceProgram
+from pknd.formats.capture.exports.unpacked import entries_by_name, read_head
+from pknd.formats.capture.exports.zips import GZIP_MAGIC, HEAD_BYTES, decode_head, is_visible, visible_files
+from pknd.formats.capture.files.unreadable import is_other_users_file
+from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 
-_TRIED = 3
+_SAMPLED_FILES = 3
 """Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
-_TRIED_LATER = 50
+_SAMPLED_FILES_LATER = 50
 """The same for a layout's further marks, which few folders reach."""
 _MAX_WRAPPER_FOLDERS = 3
 _MAX_COUNTED_NAMES = 5000
-_WRITTEN = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
-_OWN_NOTES = (".obsidian", NOTE_NAME)
+_USER_TEXT_SUFFIXES = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
+_VAULT_MARKERS = (".obsidian", MANIFEST_NAME)
 """Marks of a folder whose pages are the user's own notes by now, whichever program named them."""
 _LAYOUTS = signs_of(ExportLayout)
-_ANY_MARK = re.compile("|".join(sorted({layout.marks[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
+_ANY_MARKER = re.compile("|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
 
 
 @value_class
-class Found:
-    """Export in `folder`. Its layout names the `members`, and it takes the `others` for lying beside them."""
+class DetectedExport:
+    """Export in `folder`.
 
-    program: Program
+    Its layout names the `members`, and it takes the `extra_names` for lying beside them.
+    """
+
+    program: SourceProgram
     layout: ExportLayout
     folder: str
     members: frozenset[str]
-    others: frozenset[str]
-    is_alone: bool  # The folder has nothing else.
+    extra_names: frozenset[str]
+    fills_folder: bool  # The folder has nothing else.
     error: OSError | None = None  # It is an export only if this unreadable file has the layout's mark.
 
 
 @value_class
-class Tree:
+class FileTree:
     """Files on a disk or in a zip. A folder's path ends in a separator, or is "" for the top of a zip."""
 
-    names_in: Callable[[str], Collection[str]]
+    list_names: Callable[[str], Collection[str]]
     read_head: Callable[[str], bytes]
 
-    def exports_in(self, folder: str) -> list[Found]:
+    def find_exports_in(self, folder: str) -> list[DetectedExport]:
         """Find the exports whose files are at the top level of a folder. Blocking."""
-        names = self.names_in(folder)
-        if not (candidates := list(filter(_ANY_MARK.fullmatch, names))):
+        names = self.list_names(folder)
+        if not (candidates := list(filter(_ANY_MARKER.fullmatch, names))):
             return []
-        found, visible = [], set(filter(is_visible, names))
-        is_vault = any(name in names for name in _OWN_NOTES)
+        exports, visible = [], set(filter(is_visible, names))
+        is_vault = any(name in names for name in _VAULT_MARKERS)
         for program, layout in _LAYOUTS:
-            if layout.pages and is_vault:
+            if layout.page_pattern and is_vault:
                 continue
             errors: list[OSError] = []
-            if not (paths := self._marked(folder, candidates, layout, errors)):
+            if not (paths := self._find_marker_paths(folder, candidates, layout, errors)):
                 continue
             paths += [path for pattern in layout.members for path in self._glob(folder, names, pattern)]
-            if layout.pages:
+            if layout.page_pattern:
                 # Notion names a page's folder as the page, without the id.
                 paths += visible & {path.rpartition(" ")[0] for path in paths}
             members = frozenset(path.partition("/")[0] for path in paths)
-            is_own = not is_vault and self._fills(folder, layout, members, visible - members)
-            others = frozenset(name for name in names if is_own and not re.fullmatch(layout.foreign, name))
-            is_alone = visible <= members | others
-            found.append(Found(program, layout, folder, members, others, is_alone, *errors[:1]))
-        return found
+            is_export_folder = not is_vault and self._is_export_folder(
+                folder, layout, members, visible - members
+            )
+            extra_names = frozenset(
+                name for name in names if is_export_folder and not re.fullmatch(layout.excluded_names, name)
+            )
+            fills_folder = visible <= members | extra_names
+            exports.append(
+                DetectedExport(program, layout, folder, members, extra_names, fills_folder, *errors[:1])
+            )
+        return exports
 
-    def export_at(self, folder: str) -> Found | None:
+    def find_sole_export(self, folder: str) -> DetectedExport | None:
         """Find the export that fills a folder, or a subfolder that is its only entry. Blocking."""
         for _ in range(_MAX_WRAPPER_FOLDERS + 1):
-            if found := self.exports_in(folder):
-                return next((one for one in found if one.is_alone), None)
-            if len(names := list(filter(is_visible, self.names_in(folder)))) != 1:
+            if exports := self.find_exports_in(folder):
+                return next((export for export in exports if export.fills_folder), None)
+            if len(names := list(filter(is_visible, self.list_names(folder)))) != 1:
                 break
             folder += f"{names[0]}/"
         return None
 
-    def exports_below(self, folder: str = "", levels: int = _MAX_WRAPPER_FOLDERS) -> Iterator[Found]:
+    def find_exports_below(
+        self, folder: str = "", levels: int = _MAX_WRAPPER_FOLDERS
+    ) -> Iterator[DetectedExport]:
         """Find the exports in a folder and its subfolders, each before those within it. Blocking."""
-        yield from self.exports_in(folder)
-        for name in sorted(self.names_in(folder)) if levels else ():
-            yield from self.exports_below(f"{folder}{name}/", levels - 1)
+        yield from self.find_exports_in(folder)
+        for name in sorted(self.list_names(folder)) if levels else ():
+            yield from self.find_exports_below(f"{folder}{name}/", levels - 1)
 
-    def _fills(
-        self, folder: str, layout: ExportLayout, members: Collection[str], others: Collection[str]
+    def _is_export_folder(
+        self, folder: str, layout: ExportLayout, members: Collection[str], other_names: Collection[str]
     ) -> bool:
         """Tell whether a folder is an export's own. If not, the export has strayed among the user's notes."""
-        own = self._names_below(folder, members)
-        notes = (name for name in self._names_below(folder, others) if name.lower().endswith(_WRITTEN))
+        export_names = self._walk_names(folder, members)
+        notes = (
+            name
+            for name in self._walk_names(folder, other_names)
+            if name.lower().endswith(_USER_TEXT_SUFFIXES)
+        )
         if any(re.fullmatch(layout.descriptor, name) for name in members):
-            return len(list(islice(own, 2))) > 1 or not any(notes)
+            return len(list(islice(export_names, 2))) > 1 or not any(notes)
         # Pictures and tables do not count for the export, since the user's have the same names.
-        marked = filter(re.compile(layout.marks[-1][0].rpartition("/")[2]).fullmatch, own)
-        return len(members) > len(others) and all(next(marked, None) for _ in notes)
+        marker_names = filter(re.compile(layout.markers[-1][0].rpartition("/")[2]).fullmatch, export_names)
+        return len(members) > len(other_names) and all(next(marker_names, None) for _ in notes)
 
-    def _names_below(self, folder: str, names: Iterable[str]) -> Iterator[str]:
+    def _walk_names(self, folder: str, names: Iterable[str]) -> Iterator[str]:
         """Yield the names of some entries of a folder and of those within them, level by level."""
-        found = [(folder, name) for name in sorted(names)]
-        for above, name in islice(found, _MAX_COUNTED_NAMES):
+        queue = [(folder, name) for name in sorted(names)]
+        for parent, name in islice(queue, _MAX_COUNTED_NAMES):
             yield name
-            inner = f"{above}{name}/"
-            found += ((inner, one) for one in sorted(self.names_in(inner)) if is_visible(one))
+            subfolder = f"{parent}{name}/"
+            queue += ((subfolder, child) for child in sorted(self.list_names(subfolder)) if is_visible(child))
 
-    def _marked(
+    def _find_marker_paths(
         self, folder: str, names: Iterable[str], layout: ExportLayout, errors: list[OSError]
     ) -> list[str]:
         """List the paths that have a layout's marks, or none if a mark is missing."""
-        found: list[str] = []
-        for pattern, content in layout.marks:
-            paths = self._glob(folder, self.names_in(folder) if found else names, pattern)
+        marker_paths: list[str] = []
+        for pattern, content in layout.markers:
+            paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
             if paths and content:
-                most = _TRIED_LATER if found else _TRIED
-                tried = {*paths[:most], *paths[-most:]}
-                paths = [path for path in tried if self._may_have(folder + path, content, errors)]
-                if layout.is_uniform and 2 * len(paths) <= len(tried):
+                limit = _SAMPLED_FILES_LATER if marker_paths else _SAMPLED_FILES
+                sample = {*paths[:limit], *paths[-limit:]}
+                paths = [path for path in sample if self._may_contain(folder + path, content, errors)]
+                if layout.needs_majority and 2 * len(paths) <= len(sample):
                     return []
             if not paths:
                 return []
-            found += paths
-        return found
+            marker_paths += paths
+        return marker_paths
 
-    def _may_have(self, path: str, content: str, errors: list[OSError]) -> bool:
+    def _may_contain(self, path: str, content: str, errors: list[OSError]) -> bool:
         try:
-            return re.search(content, self._text(path), re.DOTALL | re.MULTILINE) is not None
+            return re.search(content, self._read_head_text(path), re.DOTALL | re.MULTILINE) is not None
         except OSError as error:
-            if is_foreign(error):
+            if is_other_users_file(error):
                 return False
             errors.append(error)
             return True
@@ -150,41 +165,45 @@ class Tree:
             paths = [
                 f"{path}/{name}"
                 for path in paths
-                for name in self.names_in(f"{folder}{path}/")
+                for name in self.list_names(f"{folder}{path}/")
                 if level.fullmatch(name)
             ]
         return sorted(paths)
 
-    def _text(self, path: str) -> str:
+    def _read_head_text(self, path: str) -> str:
         head = self.read_head(path)
-        if head.startswith(GZIP_MARK) and path.endswith(".gz"):
+        if head.startswith(GZIP_MAGIC) and path.endswith(".gz"):
             with suppress(zlib.error):
                 head = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(head, HEAD_BYTES)
-        return head_text(head)
+        return decode_head(head)
 
 
-def disk_tree(top: str) -> Tree:
+def disk_tree(top: str) -> FileTree:
     """View the files below the folder `top`, without following links."""
 
-    def is_readable(path: str, *refused: str, is_folder: bool = False) -> bool:
+    def is_readable(path: str, *refused_marks: str, is_folder: bool = False) -> bool:
         name = os.path.split(path)[1]
-        entry = listed(path.removesuffix(name)).get(name)
-        if entry is None or system.mark_of(entry) in refused:
+        entry = list_folder(path.removesuffix(name)).get(name)
+        if entry is None or system.mark_of(entry) in refused_marks:
             return False
         return entry.is_dir() if is_folder else entry.is_file()
 
     @cache
-    def listed(folder: str) -> dict[str, os.DirEntry[str]]:
-        return entries_in(folder) if folder == top or is_readable(folder[:-1], "link", is_folder=True) else {}
+    def list_folder(folder: str) -> dict[str, os.DirEntry[str]]:
+        return (
+            entries_by_name(folder)
+            if folder == top or is_readable(folder[:-1], "link", is_folder=True)
+            else {}
+        )
 
     # Reading a cloud placeholder would download the file.
-    return Tree(
-        listed, cache(lambda path: read_head(Path(path)) if is_readable(path, "link", "cloud") else b"")
+    return FileTree(
+        list_folder, cache(lambda path: read_head(Path(path)) if is_readable(path, "link", "cloud") else b"")
     )
 
 
-def zip_tree(archive: ZipFile) -> Tree:
-    files = {one.filename: one for one in visible_files(archive)}
+def zip_tree(archive: ZipFile) -> FileTree:
+    files = {entry.filename: entry for entry in visible_files(archive)}
     folders = defaultdict[str, set[str]](set)
     for name in files:
         folder = ""
@@ -198,56 +217,60 @@ def zip_tree(archive: ZipFile) -> Tree:
         with archive.open(files[name]) as file:
             return file.read(HEAD_BYTES)
 
-    return Tree(lambda folder: folders.get(folder, ()), read)
+    return FileTree(lambda folder: folders.get(folder, ()), read)
 
 
-def unpacked_at(folder: Path) -> Found | None:
+def find_unpacked_export(folder: Path) -> DetectedExport | None:
     """Find the export that fills a folder on the disk. Blocking. Raises OSError if that is open."""
-    found = disk_tree(top := f"{folder}/").export_at(top) if folder.is_dir() else None
-    if found and found.error:
-        raise found.error
-    return found
+    export = disk_tree(top := f"{folder}/").find_sole_export(top) if folder.is_dir() else None
+    if export and export.error:
+        raise export.error
+    return export
 
 
 class ExportFolders:
-    """Cached lookup of the unpacked export that a path belongs to, for an import of the paths `named`."""
+    """Cached lookup of the unpacked export that a path belongs to, for an import of the paths
+    `import_paths`.
+    """
 
-    def __init__(self, named: Iterable[Path] = ()) -> None:
-        self._named = set(named)
-        self._folders: dict[str, tuple[Found | None, dict[str, Found]] | OSError] = {}
+    def __init__(self, import_paths: Iterable[Path] = ()) -> None:
+        self._import_paths = set(import_paths)
+        self._cache: dict[str, tuple[DetectedExport | None, dict[str, DetectedExport]] | OSError] = {}
 
-    def around(self, path: str) -> Found | None:
+    def find_export(self, path: str) -> DetectedExport | None:
         """Find the unpacked export that a path belongs to. Blocking. Raises OSError if that is open."""
         folder, name = os.path.split(path)
         if not name:
             return None
-        if folder not in self._folders:
+        if folder not in self._cache:
             try:
-                self._folders[folder] = self.around(folder), self._owners(Path(folder))
+                self._cache[folder] = self.find_export(folder), self._exports_by_name(Path(folder))
             except OSError as error:
-                self._folders[folder] = error
-        if isinstance(known := self._folders[folder], OSError):
-            raise known.with_traceback(None)
-        outer, inner = known[0], known[1].get(name)
+                self._cache[folder] = error
+        if isinstance(cached := self._cache[folder], OSError):
+            raise cached.with_traceback(None)
+        outer, inner = cached[0], cached[1].get(name)
         if inner and inner.error:
             raise inner.error.with_traceback(None)
         if inner is None or outer is None:
             return inner or outer
-        is_part = inner.layout.pages or (outer.program is inner.program and not outer.layout.pages)
+        is_part = inner.layout.page_pattern or (
+            outer.program is inner.program and not outer.layout.page_pattern
+        )
         return outer if is_part else inner
 
-    def _owners(self, folder: Path) -> dict[str, Found]:
-        owners: dict[str, Found] = {}
+    def _exports_by_name(self, folder: Path) -> dict[str, DetectedExport]:
+        owners: dict[str, DetectedExport] = {}
         try:
-            exports = disk_tree(top := f"{folder}/").exports_in(top)
+            exports = disk_tree(top := f"{folder}/").find_exports_in(top)
         except PermissionError:
             # The user may have the right to a folder, and none to list those above it.
-            if self._named.isdisjoint((folder, *folder.parents)):
+            if self._import_paths.isdisjoint((folder, *folder.parents)):
                 return {}
             raise
-        for found in reversed(exports):
+        for export in reversed(exports):
             # An export that was unpacked in Downloads does not take a folder there that is imported by name.
-            paths = (folder, *folder.parents, *(folder / name for name in found.members))
-            others = () if self._named.isdisjoint(paths) else found.others
-            owners |= dict.fromkeys((*found.members, *others), found)
+            paths = (folder, *folder.parents, *(folder / name for name in export.members))
+            extra_names = () if self._import_paths.isdisjoint(paths) else export.extra_names
+            owners |= dict.fromkeys((*export.members, *extra_names), export)
         return owners

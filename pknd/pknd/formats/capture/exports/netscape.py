@@ -7,7 +7,7 @@ from collections.abc import Generator, Iterator
 from pathlib import Path
 
 from pkn_protocol.text.encodings import decode_html
-from pknd.formats.capture.exports.bookmarks import TO_READ, Bookmark, write_bookmarks
+from pknd.formats.capture.exports.bookmarks import TO_READ_TAG, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.entities import unescape
@@ -21,8 +21,8 @@ _TAG = re.compile(
 )
 _ATTRIBUTE = re.compile(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
 _ANY_TAG = re.compile(r"<[^<>]{0,2000}>")
-_OWN_NOTES = re.compile(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
-_ROOTS = frozenset(
+_LINKDING_NOTES = re.compile(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
+_BUILT_IN_FOLDERS = frozenset(
     {
         *("bookmarks", "bookmarks bar", "bookmarks toolbar", "bookmarks menu", "bookmarksmenu"),
         *("bookmarksbar", "favorites", "favourites", "favorites bar", "other favorites"),
@@ -30,16 +30,16 @@ _ROOTS = frozenset(
     }
 )
 """Built-in folders of browsers, which do not become tags."""
-_ROOT_MARKS = ("personal_toolbar_folder", "unfiled_bookmarks_folder")
-_READING_LIST = "com.apple.readinglist"
+_BUILT_IN_ATTRIBUTES = ("personal_toolbar_folder", "unfiled_bookmarks_folder")
+_READING_LIST_ID = "com.apple.readinglist"
 
 
 def convert_html_bookmarks(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the bookmarks of an HTML export as note files. Yield the count so far."""
-    yield from write_bookmarks(_bookmarks(read_text(path, out.name)), out)
+    yield from write_bookmarks(_parse_bookmarks(read_export_text(path, out.name)), out)
 
 
-def read_text(path: Path, name: str) -> str:
+def read_export_text(path: Path, name: str) -> str:
     """Read and decode a whole export file.
 
     Raises:
@@ -50,72 +50,78 @@ def read_text(path: Path, name: str) -> str:
     return decode_html(path.read_bytes(), None)
 
 
-def _bookmarks(source: str) -> Iterator[Bookmark]:
+def _parse_bookmarks(source: str) -> Iterator[Bookmark]:
     folders: list[str] = []
     folder, is_unread = "", False
-    one: Bookmark | None = None
+    bookmark: Bookmark | None = None
     tags = list(_TAG.finditer(source))
-    for tag, after in zip(tags, [*tags[1:], None], strict=True):
+    for tag, next_tag in zip(tags, [*tags[1:], None], strict=True):
         if tag[1]:
             if tag[2].lower() == "dl" and folders:
                 folders.pop()
             continue
-        text = source[tag.end() : None if after is None else after.start()]
+        text = source[tag.end() : None if next_tag is None else next_tag.start()]
         match tag[2].lower():
             case "a":
-                if one is not None:
-                    yield one
-                one = _bookmark(_attributes(tag[3]), _plain(text), folders, is_unread=is_unread)
-            case "dd" if one is not None:
-                one.note = _note(text)
+                if bookmark is not None:
+                    yield bookmark
+                bookmark = _build_bookmark(
+                    _parse_attributes(tag[3]), _plain_text(text), folders, is_unread=is_unread
+                )
+            case "dd" if bookmark is not None:
+                bookmark.note = _parse_description(text)
             case "h1":
                 # Pocket has what was not read yet under a heading.
-                is_unread = _plain(text) == "Unread"
+                is_unread = _plain_text(text) == "Unread"
             case "h3":
                 # A description that follows is the folder's.
-                if one is not None:
-                    yield one
-                one = None
-                folder = _folder(_attributes(tag[3]), _plain(text))
+                if bookmark is not None:
+                    yield bookmark
+                bookmark = None
+                folder = _folder_to_tag(_parse_attributes(tag[3]), _plain_text(text))
             case "dl":
                 folders.append(folder)
                 folder = ""
-    if one is not None:
-        yield one
+    if bookmark is not None:
+        yield bookmark
 
 
-def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread: bool) -> Bookmark:
-    tags = [tag for tag in said.get("tags", "").split(",") if tag.strip()]
+def _build_bookmark(
+    attributes: dict[str, str], title: str, folders: list[str], *, is_unread: bool
+) -> Bookmark:
+    tags = [tag for tag in attributes.get("tags", "").split(",") if tag.strip()]
     tags = [tag.removeprefix("linkding:") for tag in tags]
-    if nested := "/".join(filter(None, folders)):
-        tags.append(nested)
-    if is_unread or said.get("toread") == "1":
-        tags.append(TO_READ)
-    added = said.get("add_date") or said.get("time_added") or ""
-    keyword = said.get("shortcuturl")
+    if folder_tag := "/".join(filter(None, folders)):
+        tags.append(folder_tag)
+    if is_unread or attributes.get("toread") == "1":
+        tags.append(TO_READ_TAG)
+    added_at = attributes.get("add_date") or attributes.get("time_added") or ""
+    keyword = attributes.get("shortcuturl")
     return Bookmark(
-        said.get("href", ""),
+        attributes.get("href", ""),
         title,
-        created=int(added) if re.fullmatch(r"[0-9]{1,20}", added) else None,
+        created=int(added_at) if re.fullmatch(r"[0-9]{1,20}", added_at) else None,
         tags=tags,
         aliases=(keyword,) if keyword else (),
-        held_back=("private", "1") if said.get("private") == "1" else None,
+        privacy_field=("private", "1") if attributes.get("private") == "1" else None,
     )
 
 
-def _folder(said: dict[str, str], name: str) -> str:
+def _folder_to_tag(attributes: dict[str, str], name: str) -> str:
     """Turn a bookmark folder's name into a tag. Return "" for a built-in folder, such as the toolbar.
 
-    `said` has the HTML attributes of the folder's heading.
+    `attributes` has the HTML attributes of the folder's heading.
     """
-    if said.get("id", "").lower() == _READING_LIST:
-        return TO_READ
-    if name.casefold() in _ROOTS or any(mark in said for mark in _ROOT_MARKS):
+    if attributes.get("id", "").lower() == _READING_LIST_ID:
+        return TO_READ_TAG
+    if name.casefold() in _BUILT_IN_FOLDERS or any(
+        attribute in attributes for attribute in _BUILT_IN_ATTRIBUTES
+    ):
         return ""  # a folder that the browser made
     return name.replace("/", "-")
 
 
-def _attributes(text: str) -> dict[str, str]:
+def _parse_attributes(text: str) -> dict[str, str]:
     return {
         name.lower(): unescape(double or single or bare)
         for name, double, single, bare in _ATTRIBUTE.findall(text)
@@ -123,11 +129,11 @@ def _attributes(text: str) -> dict[str, str]:
     }
 
 
-def _note(text: str) -> str:
-    own = _OWN_NOTES.findall(text)
-    parts = [_OWN_NOTES.sub("", text), *own]
-    return "\n\n".join(part for one in parts if (part := unescape(_ANY_TAG.sub("", one)).strip()))
+def _parse_description(text: str) -> str:
+    linkding_notes = _LINKDING_NOTES.findall(text)
+    parts = [_LINKDING_NOTES.sub("", text), *linkding_notes]
+    return "\n\n".join(part for fragment in parts if (part := unescape(_ANY_TAG.sub("", fragment)).strip()))
 
 
-def _plain(text: str) -> str:
+def _plain_text(text: str) -> str:
     return " ".join(unescape(_ANY_TAG.sub("", text)).split())

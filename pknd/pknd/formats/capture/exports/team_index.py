@@ -10,7 +10,7 @@ from pkn_protocol.control.comments import Quote
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, is_rank, path_problem
 from pkn_protocol.values import value_class
-from pknd.formats.capture.notes.export_notes import NotedFields
+from pknd.formats.capture.notes.export_manifest import ExportedFields
 from pknd.formats.capture.parsed_content import CaptureError
 
 INDEX_NAME = "pkn-team.json"
@@ -36,7 +36,7 @@ class TeamFile:
     """`folder` is its place in the tree, whose names a disk may not allow. A question may have none."""
 
     item: str
-    fields: NotedFields
+    fields: ExportedFields
     folder: str | None = None
     rank: str | None = None
     attached: bool = False
@@ -63,30 +63,30 @@ class TeamIndex:
     is_section: bool = False
 
 
-def write_index(index: TeamIndex) -> bytes:
+def encode_index(index: TeamIndex) -> bytes:
     return json.dumps(to_json(index, defaults=False), indent=1, ensure_ascii=False).encode() + b"\n"
 
 
-def read_index(data: bytes, name: str) -> TeamIndex:
+def decode_index(data: bytes, name: str) -> TeamIndex:
     """Decode the index of the export `name`. Raises CaptureError if it is damaged."""
     try:
         index = from_json(TeamIndex, json.loads(data))
-        write_index(index)  # JSON can hold halves of characters, which no record can.
-        if all(_checks(index)):
+        encode_index(index)  # JSON can hold halves of characters, which no record can.
+        if all(_validity_checks(index)):
             return index
     except (ValueError, RecursionError, BadShape):
         pass
     raise CaptureError("damaged", f"{name} is damaged: its {INDEX_NAME} cannot be read", "export it again")
 
 
-def _checks(index: TeamIndex) -> Iterator[bool]:
+def _validity_checks(index: TeamIndex) -> Iterator[bool]:
     yield len({file.item for file in index.files.values()}) == len(index.files)
     yield len(set(map(str.casefold, index.files))) == len(index.files)
     for path, file in index.files.items():
         yield all(part[:1] not in ("", ".") for part in path.split("/"))
         yield ":" not in path and not UNFIT.search(path)
         yield path_problem(file.folder or TOP) is None and (file.rank is None or is_rank(file.rank))
-        yield all(len(one.quote.twins) in (0, 3) for one in file.comments if one.quote)
+        yield all(len(comment.quote.twins) in (0, 3) for comment in file.comments if comment.quote)
     for path, folder in index.folders.items():
         yield path_problem(path) is None and (folder.rank is None or is_rank(folder.rank))
         yield len(folder.title.encode()) <= TITLE_BYTES and "\0" not in folder.title

@@ -8,67 +8,69 @@ from collections import defaultdict
 from collections.abc import Generator, Mapping
 from pathlib import Path, PurePosixPath
 
-from pknd.formats.capture.exports.conversion import TRASH, ConversionOutput, Note, key_of
-from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
+from pknd.formats.capture.exports.conversion import TRASHED_ENTRIES, ConversionOutput, Note, make_import_key
+from pknd.formats.capture.exports.json_fields import JsonObject, as_dict, get_text, read_json_object
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.fields.dates import parse_date
 
-_BUNDLE = ".textbundle/"
-_ASSETS = "assets/"
-_TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
+_BUNDLE_SUFFIX = ".textbundle/"
+_ASSETS_FOLDER = "assets/"
+_ASSET_LINK = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 
 def convert_textbundles(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and assets of TextBundles as files. Yield the count of notes so far."""
-    with open_export(path, out, needed=("info.json",)) as archive:
+    with open_export(path, out, needed_suffixes=("info.json",)) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
-        others = 0
+        skipped = 0
         for entry in visible_files(archive):
-            name, _, within = entry.filename.partition(_BUNDLE)
-            if within:
-                bundles[name][within] = entry
+            name, _, inner_path = entry.filename.partition(_BUNDLE_SUFFIX)
+            if inner_path:
+                bundles[name][inner_path] = entry
             elif not name.endswith(".json"):
-                others += 1
+                skipped += 1
         for name, files in bundles.items():
-            fields = read_fields(archive, files["info.json"], out) if "info.json" in files else {}
-            bear = fields_in(fields_in(fields).get("net.shinyfrog.bear"))
-            if bear.get("trashed"):
-                out.omissions.add(TRASH, name.rpartition("/")[2])
-            elif bear.get("encrypted"):
-                out.failed(name, "it is encrypted; remove its password in Bear and export again")
+            fields = read_json_object(archive, files["info.json"], out) if "info.json" in files else {}
+            bear_info = as_dict(as_dict(fields).get("net.shinyfrog.bear"))
+            if bear_info.get("trashed"):
+                out.omissions.add(TRASHED_ENTRIES, name.rpartition("/")[2])
+            elif bear_info.get("encrypted"):
+                out.report_failure(name, "it is encrypted; remove its password in Bear and export again")
             elif fields is not None:
-                _write_bundle(archive, name, files, bear, out)
-                yield out.notes
-        out.left_out(others, "not in a TextBundle")
+                _write_bundle(archive, name, files, bear_info, out)
+                yield out.note_count
+        out.report_skipped(skipped, "not in a TextBundle")
 
 
 def _write_bundle(
     archive: zipfile.ZipFile,
     name: str,
     files: Mapping[str, zipfile.ZipInfo],
-    bear: Fields,
+    bear_info: JsonObject,
     out: ConversionOutput,
 ) -> None:
-    source = next((entry for within, entry in files.items() if within.startswith("text.")), None)
+    source = next((entry for inner_path, entry in files.items() if inner_path.startswith("text.")), None)
     if source is None:
-        out.failed(name, "it has no text")
+        out.report_failure(name, "it has no text")
         return
     *folders, title = [part for part in name.split("/") if not part.endswith(".bear2bk")] or [""]
-    key = key_of(text_in(bear, "uniqueIdentifier") or name)
-    if not text_in(bear, "uniqueIdentifier"):
-        out.family = "textbundles"
-    path = out.place(folders, title, ".md")
+    key = make_import_key(get_text(bear_info, "uniqueIdentifier") or name)
+    if not get_text(bear_info, "uniqueIdentifier"):
+        out.key_namespace = "textbundles"
+    path = out.reserve_path(folders, title, ".md")
     text = read_entry(archive, source, out.name).decode("utf-8-sig", "replace")
-    for within, entry in files.items():
-        if within.startswith(_ASSETS):
-            *inner, last = PurePosixPath(within).parts[1:]
-            with out.create(out.place((*folders, key, *inner), last), key_of(key, within)) as file:
+    for inner_path, entry in files.items():
+        if inner_path.startswith(_ASSETS_FOLDER):
+            *subfolders, filename = PurePosixPath(inner_path).parts[1:]
+            with out.create_file(
+                out.reserve_path((*folders, key, *subfolders), filename), make_import_key(key, inner_path)
+            ) as file:
                 copy_entry(archive, entry, file, out)
     note = Note(
         "",
-        _TO_ASSET.sub(lambda link: f"{link[1]}{key}/", text),
-        moment_of(text_in(bear, "creationDate")),
-        held_back=("private", "true") if bear.get("locked") else None,
+        _ASSET_LINK.sub(lambda link: f"{link[1]}{key}/", text),
+        parse_date(get_text(bear_info, "creationDate")),
+        privacy_field=("private", "true") if bear_info.get("locked") else None,
     )
     out.write_note(path, key, note)

@@ -14,47 +14,56 @@ from zipfile import ZipFile, ZipInfo
 from pkn_protocol.control.work import IgnoredFile
 from pkn_system import system
 from pknd.formats.capture.exports.conversion import MAX_ENTRIES, ConversionOutput
-from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_visible, open_zip, too_many
-from pknd.formats.capture.files.ignore_rules import rules_above
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.exports.zips import (
+    HEAD_BYTES,
+    ZIP_MAGIC,
+    is_visible,
+    open_zip,
+    too_many_entries_error,
+)
+from pknd.formats.capture.files.ignore_rules import read_parent_rules
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import unless_absent, unreadable
+from pknd.formats.capture.files.unreadable import suppress_missing, unreadable_error
 
 
 def read_head(path: Path) -> bytes:
     """Read the first bytes of a regular file, if there is one. Raises OSError if it is unreadable."""
-    with unless_absent(path), open_regular(path) as file:
+    with suppress_missing(path), open_regular(path) as file:
         return file.read(HEAD_BYTES)
     return b""
 
 
-def entries_in(folder: str) -> dict[str, os.DirEntry[str]]:
+def entries_by_name(folder: str) -> dict[str, os.DirEntry[str]]:
     """List a folder by name, if there is one. Raises OSError if it is unreadable."""
-    with unless_absent(folder), os.scandir(folder) as entries:
+    with suppress_missing(folder), os.scandir(folder) as entries:
         return {entry.name: entry for entry in entries}
     return {}
 
 
 @contextmanager
-def open_export(path: Path, out: ConversionOutput, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
+def open_export(
+    path: Path, out: ConversionOutput, *, needed_suffixes: tuple[str, ...] = ()
+) -> Iterator[ZipFile]:
     """Open another program's export as a `ZipFile`.
 
     `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
-    Ignore files apply to a folder, except to names that end as `needed`. Those may say what is private.
+    Ignore files apply to a folder, except to names that end as `needed_suffixes`. Those may say what is
+    private.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
     """
-    if not path.is_dir() and read_head(path).startswith(ZIP_MARK):
+    if not path.is_dir() and read_head(path).startswith(ZIP_MAGIC):
         with open_zip(path, out.name) as archive:
             yield archive
     elif path.is_dir():
-        yield _Folder(str(path), entries_in(str(path)), out, needed)
+        yield _FolderAsZip(str(path), entries_by_name(str(path)), out, needed_suffixes)
     else:
-        yield _Folder(str(path.parent), (path.name, "attachments"), out, (path.name.lower(),))
+        yield _FolderAsZip(str(path.parent), (path.name, "attachments"), out, (path.name.lower(),))
 
 
-class _File(ZipInfo):
+class _DiskEntry(ZipInfo):
     def __init__(self, name: str, entry: os.DirEntry[str]) -> None:
         super().__init__(normalize("NFC", name))
         self.path = Path(entry.path)
@@ -62,42 +71,44 @@ class _File(ZipInfo):
 
     @property
     def CRC(self) -> int:  # type: ignore[override]  # noqa: N802
-        found = 0
+        checksum = 0
         with open_regular(self.path) as file:
             while data := file.read(HEAD_BYTES):
-                found = zlib.crc32(data, found)
-        return found
+                checksum = zlib.crc32(data, checksum)
+        return checksum
 
 
-class _Folder(ZipFile):
+class _FolderAsZip(ZipFile):
     """Adapter that reads the `members` of a folder as if they were a `ZipFile`. Links are not followed."""
 
     def __init__(
-        self, top: str, members: Container[str], out: ConversionOutput, needed: tuple[str, ...]
+        self, top: str, members: Container[str], out: ConversionOutput, needed_suffixes: tuple[str, ...]
     ) -> None:
-        self.fp, self._files, rules = None, dict[str, _File](), rules_above(top)
-        waiting = [("", top, rules.for_named(top))]
-        while waiting:
-            above, folder, rules = waiting.pop()
-            with os.scandir(folder) as listed:
-                entries = {one.name: one for one in listed}
-            rules = rules.inside(folder, entries)
-            if rules.error and not out.is_taken(Path(folder)):
-                raise unreadable(Path(top), rules.error)
-            for key, entry in sorted(entries.items()):
+        self.fp, self._files, rules = None, dict[str, _DiskEntry](), read_parent_rules(top)
+        pending = [("", top, rules.for_named_folder(top))]
+        while pending:
+            prefix, folder, rules = pending.pop()
+            with os.scandir(folder) as listing:
+                entries = {entry.name: entry for entry in listing}
+            rules = rules.for_subfolder(folder, entries)
+            if rules.read_error and not out.is_force_included(Path(folder)):
+                raise unreadable_error(Path(top), rules.read_error)
+            for name, entry in sorted(entries.items()):
                 is_folder = entry.is_dir(follow_symlinks=False)
-                if not is_visible(key) or not (above or key in members):
+                if not is_visible(name) or not (prefix or name in members):
                     continue
-                rule = not key.lower().endswith(needed) and rules.ignoring(entry.path, is_folder=is_folder)
-                if rule and not out.is_taken(Path(entry.path)):
-                    out.ignored.append(IgnoredFile(shown(Path(entry.path)), f"by {rule}"))
+                rule = not name.lower().endswith(needed_suffixes) and rules.excluding_file(
+                    entry.path, is_folder=is_folder
+                )
+                if rule and not out.is_force_included(Path(entry.path)):
+                    out.ignored.append(IgnoredFile(format_path(Path(entry.path)), f"by {rule}"))
                 elif entry.is_file(follow_symlinks=False):
-                    file = _File(above + key, entry)
+                    file = _DiskEntry(prefix + name, entry)
                     self._files[file.filename] = file
                 elif is_folder and system.mark_of(entry) != "link":
-                    waiting.append((f"{above}{key}/", entry.path, rules))
+                    pending.append((f"{prefix}{name}/", entry.path, rules))
             if len(self._files) > MAX_ENTRIES:
-                raise too_many(out.name)
+                raise too_many_entries_error(out.name)
         self.filelist = list(self._files.values())
 
     def open(self, name: str | ZipInfo, *args: Any, **options: Any) -> IO[bytes]:

@@ -8,7 +8,7 @@ from collections.abc import Generator, Sequence
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, note_suffixes
-from pknd.formats.capture.exports.conversion import ConversionOutput, file_name, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, make_import_key, to_file_name
 from pknd.formats.capture.exports.zips import (
     copy_entry,
     is_file,
@@ -17,18 +17,18 @@ from pknd.formats.capture.exports.zips import (
     visible_files,
 )
 
-_NOTES = note_suffixes("markdown", "org")
-_BESIDE_NOTES = frozenset(
+_NOTE_SUFFIXES = note_suffixes("markdown", "org")
+_VAULT_SUFFIXES = frozenset(
     {
-        *(*_NOTES, ".txt", ".canvas", ".excalidraw", ".base", ".csv", ".html"),
+        *(*_NOTE_SUFFIXES, ".txt", ".canvas", ".excalidraw", ".base", ".csv", ".html"),
         *(".png", ".jpg", ".jpeg", ".gif", ".webp", ".svg", ".heic", ".avif", ".bmp", ".tif", ".tiff"),
         *(".mp3", ".m4a", ".wav", ".ogg", ".flac", ".mp4", ".mov", ".webm", ".mkv", ".3gp"),
         *DOCUMENT_BY_SUFFIX,
         *UNREAD_SUFFIXES,
     }
 )
-_DATA = (".json", ".xml", ".yml", ".yaml", ".toml", ".edn", ".ini", ".db", ".sqlite")
-_WANTED_HIDDEN = (
+_DATA_SUFFIXES = (".json", ".xml", ".yml", ".yaml", ".toml", ".edn", ".ini", ".db", ".sqlite")
+_NEEDED_HIDDEN_NAMES = (
     *(
         ".gitignore",
         ".pknignore",
@@ -40,41 +40,49 @@ _WANTED_HIDDEN = (
         ".attachments",
     ),
 )
-_COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
+_COPY_SUFFIX = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
-def is_notes(names: Sequence[str]) -> bool:
+def is_notes_archive(names: Sequence[str]) -> bool:
     """Tell whether a zip with these entry names holds notes, rather than code or data with a README."""
     files = [PurePosixPath(name.lower()) for name in names if is_visible(name) and not name.endswith("/")]
-    notes = [one for one in files if one.suffix in _NOTES]
-    others = sum(one.suffix not in _BESIDE_NOTES for one in files)
-    return bool(notes) and sum(one.stem != "readme" for one in notes) >= others
+    notes = [file for file in files if file.suffix in _NOTE_SUFFIXES]
+    other_count = sum(file.suffix not in _VAULT_SUFFIXES for file in files)
+    return bool(notes) and sum(note.stem != "readme" for note in notes) >= other_count
 
 
-def convert_vault(path: Path, out: ConversionOutput, *, is_known: bool = False) -> Generator[int, None, None]:
+def convert_vault(
+    path: Path, out: ConversionOutput, *, is_known_program: bool = False
+) -> Generator[int, None, None]:
     """Extract the files of a zip of notes unchanged. Yield the count of notes so far.
 
-    Data files stay private, unless the program that wrote them `is_known`.
+    Data files stay private, unless the program that wrote them `is_known_program`.
     """
     with open_zip(path, out.name) as archive:
         entries = visible_files(archive)
-        tops = {one.filename.partition("/")[0] for one in entries}
-        is_wrapped = len(tops) == 1 and all("/" in one.filename for one in entries)
-        out.family = min(tops) if is_wrapped else _COPIES.sub("", path.stem)
+        top_names = {entry.filename.partition("/")[0] for entry in entries}
+        is_wrapped = len(top_names) == 1 and all("/" in entry.filename for entry in entries)
+        out.key_namespace = min(top_names) if is_wrapped else _COPY_SUFFIX.sub("", path.stem)
         for entry in entries:
-            *folders, last = PurePosixPath(entry.filename).parts[is_wrapped:]
-            place = out.place(folders, PurePosixPath(last).stem, PurePosixPath(last).suffix)
+            *folders, filename = PurePosixPath(entry.filename).parts[is_wrapped:]
+            output_path = out.reserve_path(
+                folders, PurePosixPath(filename).stem, PurePosixPath(filename).suffix
+            )
             # The name as it is stored, so that a key does not depend on how names are decoded.
-            stored = entry.orig_filename
-            key = key_of(*stored.split("/", 1)) if is_wrapped else key_of(_COPIES.sub("", path.stem), stored)
-            with out.create(place, key) as file:
+            raw_name = entry.orig_filename
+            key = (
+                make_import_key(*raw_name.split("/", 1))
+                if is_wrapped
+                else make_import_key(_COPY_SUFFIX.sub("", path.stem), raw_name)
+            )
+            with out.create_file(output_path, key) as file:
                 copy_entry(archive, entry, file, out)
-            if last.lower().endswith(_NOTES):
-                out.notes += 1
-                yield out.notes
-            elif not is_known and last.lower().endswith(_DATA):
-                out.unread.add(place)
-        _write_hidden_files(archive, out, min(tops) if is_wrapped else None)
+            if filename.lower().endswith(_NOTE_SUFFIXES):
+                out.note_count += 1
+                yield out.note_count
+            elif not is_known_program and filename.lower().endswith(_DATA_SUFFIXES):
+                out.data_files.add(output_path)
+        _write_hidden_files(archive, out, min(top_names) if is_wrapped else None)
 
 
 def _write_hidden_files(archive: zipfile.ZipFile, out: ConversionOutput, top: str | None) -> None:
@@ -86,11 +94,13 @@ def _write_hidden_files(archive: zipfile.ZipFile, out: ConversionOutput, top: st
         parts = entry.filename.split("/")
         if not is_file(entry) or is_visible(entry.filename) or (top is not None and parts.pop(0) != top):
             continue
-        if parts and all(one in _WANTED_HIDDEN or is_visible(one) for one in parts):
-            place = "/".join(
-                filter(None, (one if one in _WANTED_HIDDEN else file_name(one) for one in parts))
+        if parts and all(part in _NEEDED_HIDDEN_NAMES or is_visible(part) for part in parts):
+            output_path = "/".join(
+                filter(None, (part if part in _NEEDED_HIDDEN_NAMES else to_file_name(part) for part in parts))
             )
             # Some file systems take two spellings for one name.
-            if not (out.folder / place).exists():
-                with out.create(place, key_of(out.family or "", place)) as file:
+            if not (out.folder / output_path).exists():
+                with out.create_file(
+                    output_path, make_import_key(out.key_namespace or "", output_path)
+                ) as file:
                     copy_entry(archive, entry, file, out)

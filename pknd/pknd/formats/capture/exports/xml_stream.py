@@ -9,17 +9,17 @@ from collections.abc import Iterator
 from typing import IO
 
 from pknd.formats.capture.parsed_content import CaptureError
-from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
+from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 
 _CHUNK_BYTES = 64 * 1024
-_ENTRY_BYTES = 32 * 1024 * 1024
-_ENTRY_TAGS = 1_000_000
+_MAX_ENTRY_BYTES = 32 * 1024 * 1024
+_MAX_ENTRY_TAGS = 1_000_000
 """Maximum size and number of tags of one XML entry, since a whole entry is held in memory."""
 _DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
 _ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE)
 
 
-def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
+def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
     """Stream an XML file, and yield each element whose tag is in `tags`. `name` is for error messages.
 
     Each element is emptied when the next one is requested, to save memory. One thread must request all.
@@ -30,12 +30,12 @@ def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
     from lxml import etree
 
     parser = etree.XMLPullParser(resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True)
-    size = signs = 0
+    size = tag_count = 0
     thread = threading.current_thread()
     try:
-        for text in _texts(file):
-            size, signs = size + len(text), signs + text.count("<")
-            if size > _ENTRY_BYTES or signs > _ENTRY_TAGS:
+        for text in _decode_chunks(file):
+            size, tag_count = size + len(text), tag_count + text.count("<")
+            if size > _MAX_ENTRY_BYTES or tag_count > _MAX_ENTRY_TAGS:
                 problem = f"{name} has an entry that is too large"
                 raise CaptureError("too-large", problem, "split its largest page and export again")
             parser.feed(text.encode())
@@ -47,22 +47,22 @@ def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
                         raise RuntimeError("an XML parser has changed threads")
                     element.clear()
                     del parent[: parent.index(element)]
-                    size = signs = 0
+                    size = tag_count = 0
         parser.close()
     except etree.XMLSyntaxError as error:
         problem = f"{name} is damaged: its XML is incomplete or invalid at line {error.lineno}"
         raise CaptureError("damaged", problem, "export it again") from None
 
 
-def _texts(file: IO[bytes]) -> Iterator[str]:
+def _decode_chunks(file: IO[bytes]) -> Iterator[str]:
     """Decode an XML file in chunks. Replace pasted control characters, which XML forbids, with spaces."""
     data = file.read(_CHUNK_BYTES)
-    stated = _ENCODING.match(data)
+    declared = _ENCODING.match(data)
     encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
     try:
-        decoder = codecs.getincrementaldecoder(stated[1].decode() if stated else encoding)("replace")
+        decoder = codecs.getincrementaldecoder(declared[1].decode() if declared else encoding)("replace")
     except LookupError:
         decoder = codecs.getincrementaldecoder(encoding)("replace")
-    yield CONTROLS.sub(" ", _DECLARATION.sub("", decoder.decode(data), count=1))
+    yield CONTROL_CHARS.sub(" ", _DECLARATION.sub("", decoder.decode(data), count=1))
     while data := file.read(_CHUNK_BYTES):
-        yield CONTROLS.sub(" ", decoder.decode(data))
+        yield CONTROL_CHARS.sub(" ", decoder.decode(data))

@@ -11,16 +11,16 @@ from collections.abc import Iterable, Iterator, Sequence
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.values import value_class
-from pknd.formats.capture.fields.parsing import Field, Value, flat, joined
+from pknd.formats.capture.fields.parsing import Field, Value, flatten_strings, strip_separators
 
-AUDIENCE = "audience"
+AUDIENCE_FIELD = "audience"
 PRIVATE = "private"
 _AUDIENCES = (PRIVATE, "trusted", "public")
 
 # Names are compared without spaces, hyphens, underscores and dots, and without these beginnings.
-_OF_PROGRAMS = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
-# Any of these fields makes a text private unless its value is in `_NO`. `draft.of` is TiddlyWiki's.
-_HOLDS_BACK = frozenset(
+_PROGRAM_PREFIX = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
+# Any of these fields makes a text private unless its value is in `_FALSE_WORDS`. `draft.of` is TiddlyWiki's.
+_PRIVATE_FIELDS = frozenset(
     {
         *(
             "draft",
@@ -36,24 +36,25 @@ _HOLDS_BACK = frozenset(
         *("nopublish", "donotpublish", "noexport", "notpublic", "password"),
     }
 )
-# Any of these fields makes a text private if its value is in `_NO`. `permalink: false` is Eleventy's.
-_LETS_OUT = frozenset(
+# Any of these fields makes a text private if its value is in `_FALSE_WORDS`. `permalink: false` is
+# Eleventy's.
+_PUBLISH_FIELDS = frozenset(
     {
         *("publish", "published", "public", "share", "shared", "visible", "listed", "online", "render"),
         "permalink",
     }
 )
 # These also count within another field, as in Hugo's `params`. Others may mean a part of a web page there.
-_ANYWHERE = frozenset({"draft", "private", "publish", "published"})
-_STATUS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
-_VISIBILITY = frozenset({"visibility", "privacy", "access", "sharing"})
+_NESTABLE_FIELDS = frozenset({"draft", "private", "publish", "published"})
+_STATUS_FIELDS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
+_VISIBILITY_FIELDS = frozenset({"visibility", "privacy", "access", "sharing"})
 # Hugo: whether a web page is made, and whether lists show it.
-_BUILD = frozenset({"build"})
-_NO = frozenset(
+_BUILD_FIELDS = frozenset({"build"})
+_FALSE_WORDS = frozenset(
     {"false", "no", "n", "f", "off", "0", "nil", "none", "never", "nein", "non", "not yet", "later", "soon"}
 )
-_YES = frozenset({"true", "yes", "y", "t", "on", "1", "ja", "oui"})
-_HELD_BACK = frozenset(
+_TRUE_WORDS = frozenset({"true", "yes", "y", "t", "on", "1", "ja", "oui"})
+_PRIVATE_WORDS = frozenset(
     [
         "draft",
         "drafts",
@@ -75,16 +76,16 @@ _HELD_BACK = frozenset(
         "черновик",
     ]
 )
-_OPEN = frozenset(
+_PUBLIC_WORDS = frozenset(
     "public published everyone everybody all open world anyone visible listed true yes 1".split()  # noqa: SIM905
 )
-_NOT = frozenset({"not", "non", "never", "no"})
+_NEGATIONS = frozenset({"not", "non", "never", "no"})
 # A tag that says the same; `noexport` is Org's.
-_TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
+_PRIVATE_TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
 
 
 @value_class
-class Readers:
+class StatedAudience:
     """Audience that a text's front matter asks for."""
 
     audience: str | None = None  # None if the text does not say.
@@ -93,119 +94,132 @@ class Readers:
     circle: str | None = None  # A circle or person named instead. It is private until they are found.
 
 
-def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
+def determine_audience(
+    entries: Sequence[Field], tags: Iterable[str] = (), *, parse_error: str = ""
+) -> StatedAudience:
     """Work out who may see a text, from its front matter fields (`entries`) and its tags.
 
-    `unread` is an error message about a broken `audience` line, if any. It makes the text private.
+    `parse_error` is an error message about a broken `audience` line, if any. It makes the text private.
     """
-    if unread:
-        return Readers(PRIVATE, unread, f"{unread}; it is kept private")
-    said = [entry for entry in entries if entry.name == AUDIENCE]
-    found = _stated(said) if said else Readers()
-    if found.audience != PRIVATE or found.circle is not None:
+    if parse_error:
+        return StatedAudience(PRIVATE, parse_error, f"{parse_error}; it is kept private")
+    audience_fields = [entry for entry in entries if entry.name == AUDIENCE_FIELD]
+    stated = _parse_audience_field(audience_fields) if audience_fields else StatedAudience()
+    if stated.audience != PRIVATE or stated.circle is not None:
         for entry in entries:
-            if (reason := _held_back(entry.name, entry.value)) is not None:
-                return Readers(PRIVATE, reason)
+            if (reason := _private_reason(entry.name, entry.value)) is not None:
+                return StatedAudience(PRIVATE, reason)
         # Of `status/draft` and `private/diary` a part says it. A tag is a weaker word than the field: it may
         # only be what the text is about.
-        held = next((tag for tag in tags if not _TAGS.isdisjoint(tag.casefold().split("/"))), None)
-        if held is not None and found.audience is None:
-            return Readers(PRIVATE, f"it is tagged {held}")
-    return found
+        private_tag = next(
+            (tag for tag in tags if not _PRIVATE_TAGS.isdisjoint(tag.casefold().split("/"))), None
+        )
+        if private_tag is not None and stated.audience is None:
+            return StatedAudience(PRIVATE, f"it is tagged {private_tag}")
+    return stated
 
 
-def _stated(said: Sequence[Field]) -> Readers:
-    line, value, circle = said[0].line, said[0].value, None
-    if len(said) > 1:
-        problem = f"line {said[1].line}: the text says its audience twice"
+def _parse_audience_field(fields: Sequence[Field]) -> StatedAudience:
+    line, value, circle = fields[0].line, fields[0].value, None
+    if len(fields) > 1:
+        problem = f"line {fields[1].line}: the text says its audience twice"
     elif not isinstance(value, str) or not value.strip():
         problem = f"line {line}: the audience is not one word"
     elif (name := " ".join(value.split()).casefold()) not in _AUDIENCES:
         problem = f'line {line}: there is no audience "{name[:40]}"'
         circle = " ".join(value.split())
     else:
-        return Readers(name, f"it says audience: {name}" if name != "public" else "")
+        return StatedAudience(name, f"it says audience: {name}" if name != "public" else "")
     warning = f"{problem}; it is kept private: write private, trusted, public, or a team's or person's name"
-    return Readers(PRIVATE, problem, Notice(warning, code=NoticeCode.UNKNOWN_AUDIENCE), circle)
+    return StatedAudience(PRIVATE, problem, Notice(warning, code=NoticeCode.UNKNOWN_AUDIENCE), circle)
 
 
-def _held_back(name: str, value: Value) -> str | None:
+def _private_reason(name: str, value: Value) -> str | None:
     """Return the reason why a field such as `draft: true` makes a text private, or None."""
     if isinstance(value, dict):
-        return _held_back_within(name, value)
-    bare = _bare(name)
-    if bare not in _NAMES:
+        return _nested_private_reason(name, value)
+    field_name = _normalise_name(name)
+    if field_name not in _PRIVACY_FIELD_NAMES:
         return None
-    texts = [text for text in (" ".join(one.split()) for one in flat(value)) if text]
+    texts = [text for text in (" ".join(part.split()) for part in flatten_strings(value)) if text]
     if not texts:
         return None
-    if _holds_back(bare, " ".join(texts).casefold()):
-        return f"it says {name}: {texts[0][:40]}" if bare != "password" else "it has a password"
+    if _means_private(field_name, " ".join(texts).casefold()):
+        return f"it says {name}: {texts[0][:40]}" if field_name != "password" else "it has a password"
     return None
 
 
-def _holds_back(bare: str, text: str) -> bool:
-    if bare in _HOLDS_BACK:
-        return text not in _NO
-    if bare in _LETS_OUT:
-        return text in _NO
+def _means_private(field_name: str, text: str) -> bool:
+    if field_name in _PRIVATE_FIELDS:
+        return text not in _FALSE_WORDS
+    if field_name in _PUBLISH_FIELDS:
+        return text in _FALSE_WORDS
     words = set(re.findall(r"\w+", text))
-    is_denied = not words.isdisjoint(_NOT) and not words.isdisjoint(_OPEN)
-    return bool(words & _HELD_BACK) or is_denied or (bare in _VISIBILITY and not words & _OPEN)
+    is_denied = not words.isdisjoint(_NEGATIONS) and not words.isdisjoint(_PUBLIC_WORDS)
+    return (
+        bool(words & _PRIVATE_WORDS)
+        or is_denied
+        or (field_name in _VISIBILITY_FIELDS and not words & _PUBLIC_WORDS)
+    )
 
 
-def _held_back_within(name: str, value: dict[str, Value]) -> str | None:
-    if _bare(name) in _BUILD:
+def _nested_private_reason(name: str, value: dict[str, Value]) -> str | None:
+    if _normalise_name(name) in _BUILD_FIELDS:
         for key in ("render", "list"):
-            said = next(flat(value.get(key)), "").casefold()
-            if said in _NO or (key == "render" and said == "link"):
-                return f"it says {name}: {key}: {said}"
-    for key, one in _within(value):
-        if _bare(key) in _ANYWHERE and (reason := _held_back(key, one)) is not None:
+            setting = next(flatten_strings(value.get(key)), "").casefold()
+            if setting in _FALSE_WORDS or (key == "render" and setting == "link"):
+                return f"it says {name}: {key}: {setting}"
+    for key, inner in _non_dict_items(value):
+        if _normalise_name(key) in _NESTABLE_FIELDS and (reason := _private_reason(key, inner)) is not None:
             return reason
     return None
 
 
-def _within(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
-    for key, one in value.items():
-        if not isinstance(one, dict):
-            yield key, one
+def _non_dict_items(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
+    for key, inner in value.items():
+        if not isinstance(inner, dict):
+            yield key, inner
 
 
 @word_cache(maxsize=1024)
-def _bare(name: str) -> str:
+def _normalise_name(name: str) -> str:
     """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
-    bare = joined(name)
-    short = _OF_PROGRAMS.sub("", bare)
-    return short if short in _NAMES else bare
+    field_name = strip_separators(name)
+    unprefixed = _PROGRAM_PREFIX.sub("", field_name)
+    return unprefixed if unprefixed in _PRIVACY_FIELD_NAMES else field_name
 
 
-_NAMES = _HOLDS_BACK | _LETS_OUT | _STATUS | _VISIBILITY | _BUILD
+_PRIVACY_FIELD_NAMES = _PRIVATE_FIELDS | _PUBLISH_FIELDS | _STATUS_FIELDS | _VISIBILITY_FIELDS | _BUILD_FIELDS
 
 
-def is_mark(name: str, value: str, *, in_prose: bool) -> bool:
+def is_privacy_marker(name: str, value: str, *, in_prose: bool) -> bool:
     """Tell whether a stray field would keep a text private as front matter.
 
     Prose has lines such as `Secret: butter`, so only plain words count there.
     """
     words = re.findall(r"[\w/]+", value.casefold())
     if name in ("tag", "tags"):
-        return readers_of((), words).audience is not None
+        return determine_audience((), words).audience is not None
     value = value.strip(" \t\r\n\"'“”„‘’,;:")
-    is_plain = value.casefold() in _NO or value.casefold() in _YES or value.casefold() in _HELD_BACK
-    return (is_plain or not in_prose) and _held_back(name, value) is not None
+    is_keyword = (
+        value.casefold() in _FALSE_WORDS
+        or value.casefold() in _TRUE_WORDS
+        or value.casefold() in _PRIVATE_WORDS
+    )
+    return (is_keyword or not in_prose) and _private_reason(name, value) is not None
 
 
-def holds_back_within(value: Value) -> bool:
+def has_privacy_marker(value: Value) -> bool:
     """Tell whether a field such as `draft: true` stands at any depth of a value."""
     if isinstance(value, list):
-        return any(map(holds_back_within, value))
+        return any(map(has_privacy_marker, value))
     return isinstance(value, dict) and any(
-        (_bare(key) in _ANYWHERE and _held_back(key, inner) is not None) or holds_back_within(inner)
+        (_normalise_name(key) in _NESTABLE_FIELDS and _private_reason(key, inner) is not None)
+        or has_privacy_marker(inner)
         for key, inner in value.items()
     )
 
 
-def names_readers(name: str) -> bool:
+def affects_audience(name: str) -> bool:
     """Tell whether a field of this name can affect a text's audience."""
-    return name == AUDIENCE or _bare(name) in _NAMES
+    return name == AUDIENCE_FIELD or _normalise_name(name) in _PRIVACY_FIELD_NAMES

@@ -7,7 +7,7 @@ import re
 from email.utils import parsedate_to_datetime
 
 _DAY_MS = 86_400_000
-_NUMERIC = re.compile(
+_YEAR_FIRST_DATE = re.compile(
     r"""[\[<(\s"']*
     (?P<year>\d{4})(?P<mark>[-/._]?)(?P<month>\d{1,2})(?P=mark)(?P<day>\d{1,2})
     (?:[T\s_,]*(?:[^\W\d]{2,9}\.?[,\s]+)?       # the day of the week, as Org has it
@@ -17,11 +17,11 @@ _NUMERIC = re.compile(
     re.VERBOSE | re.IGNORECASE,
 )
 # As in 2024年3月5日 and 2024년 3월 5일.
-_SIGNS = re.compile(r"(?<=\d)[年月년월]\s?|(?<=\d)[日일]")
-_DOTTED = re.compile(r"(\d{1,2})\.\s?(\d{1,2})\.\s?(\d{4})(?!\d)")
-_SLASHED = re.compile(r"(?:[^\W\d]{2,10},?\s+)?(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?!\d)")
+_CJK_DATE_UNITS = re.compile(r"(?<=\d)[年月년월]\s?|(?<=\d)[日일]")
+_DOTTED_DATE = re.compile(r"(\d{1,2})\.\s?(\d{1,2})\.\s?(\d{4})(?!\d)")
+_SLASHED_DATE = re.compile(r"(?:[^\W\d]{2,10},?\s+)?(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?!\d)")
 # Beginnings of the names in English, German, Dutch, Scandinavian and Romance languages, and Russian.
-_MONTHS = (
+_MONTH_PREFIXES = (
     ("jan", "jän", "ene", "gen", "янв"),
     ("feb", "fév", "fev", "фев"),
     ("mar", "mär", "mrz", "maa", "mrt", "мар"),
@@ -35,7 +35,7 @@ _MONTHS = (
     ("nov", "ноя"),
     ("dec", "dez", "déc", "dic", "des", "дек"),
 )
-_NAMED = re.compile(
+_MONTH_NAME_DATE = re.compile(
     r"(?:[^\d\s,]{2,13}[,\s]+)?(?:(?P<month>[^\W\d]{3,10})\.?\s+(?P<day>\d{1,2})(?:st|nd|rd|th)?"
     r"|(?P<day2>\d{1,2})(?:st|nd|rd|th|er|\.|\sde)?[\s-]+(?P<month2>[^\W\d]{3,10})(?:\.|\sde)?)"
     r",?[\s-]+(?P<year>\d{4})(?!\d)",
@@ -43,69 +43,77 @@ _NAMED = re.compile(
 )
 _MAIL_ZONE = re.compile(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
 # Seconds and milliseconds since 1970, from 2001 on: Dendron, Joplin, Firefox.
-_SINCE_1970 = re.compile(r"1\d{9}(?:\d{3})?")
+_UNIX_TIMESTAMP = re.compile(r"1\d{9}(?:\d{3})?")
 # Jekyll's posts, daily notes, and the identifiers of Zettlr and others.
-_IN_NAME = re.compile(
+_FILE_NAME_DATE = re.compile(
     r"(?:^|(?<=[\s._(-]))((?:19|20)\d\d)([-_.]?)([01]\d)\2([0-3]\d)(?:(?:[T_-]?\d{4}(?:\d\d)?)?(?!\d)|$)"
 )
 
 
-def moment_of(text: str) -> int | None:
+def parse_date(text: str) -> int | None:
     """Parse a date into ms since 1970. Return None if it is invalid or ambiguous, like 03/05/2024."""
     text = text.strip().strip("\"'")
     if not text.isascii():
-        text = _SIGNS.sub("-", text)
-    if _SINCE_1970.fullmatch(text):
+        text = _CJK_DATE_UNITS.sub("-", text)
+    if _UNIX_TIMESTAMP.fullmatch(text):
         return int(text) if len(text) == 13 else int(text) * 1000
-    if match := _NUMERIC.match(text):
-        return _of_numbers(match)
-    if match := _DOTTED.match(text):
-        return _day(match[3], match[2], match[1])
-    if match := _SLASHED.match(text):
+    if match := _YEAR_FIRST_DATE.match(text):
+        return _parse_year_first_date(match)
+    if match := _DOTTED_DATE.match(text):
+        return _midnight_ms(match[3], match[2], match[1])
+    if match := _SLASHED_DATE.match(text):
         month, day = sorted((int(match[1]), int(match[2])))
-        return _day(match[3], month, day) if day > 12 or day == month else None
-    return _of_names(match, text[match.end() :]) if (match := _NAMED.match(text)) else None
+        return _midnight_ms(match[3], month, day) if day > 12 or day == month else None
+    return (
+        _parse_month_name_date(match, text[match.end() :])
+        if (match := _MONTH_NAME_DATE.match(text))
+        else None
+    )
 
 
-def _of_names(match: re.Match[str], clock: str) -> int | None:
+def _parse_month_name_date(match: re.Match[str], time_text: str) -> int | None:
     name, day = (match["month"] or match["month2"]).lower(), match["day"] or match["day2"]
-    for month, names in enumerate(_MONTHS, 1):
-        if name.startswith(names):
+    for month, prefixes in enumerate(_MONTH_PREFIXES, 1):
+        if name.startswith(prefixes):
             # In mail the year 1 means 2001.
-            is_early = match["year"].startswith("00")
-            moment = None if is_early else _with_zone(f"{day} {names[0]} {match['year']} {clock}")
-            return _day(match["year"], month, day) if moment is None else moment
+            is_first_century = match["year"].startswith("00")
+            timestamp = (
+                None
+                if is_first_century
+                else _parse_mail_date(f"{day} {prefixes[0]} {match['year']} {time_text}")
+            )
+            return _midnight_ms(match["year"], month, day) if timestamp is None else timestamp
     return None
 
 
 def date_in_name(stem: str) -> int | None:
     """Parse the date at the start or the end of a file name into ms since 1970, if there is one."""
-    for match in _IN_NAME.finditer(stem):
+    for match in _FILE_NAME_DATE.finditer(stem):
         if match.start() == 0 or match.end() == len(stem):
-            return _day(match[1], match[3], match[4])
+            return _midnight_ms(match[1], match[3], match[4])
     return None
 
 
-def _of_numbers(match: re.Match[str]) -> int | None:
-    day = _day(match["year"], match["month"], match["day"])
+def _parse_year_first_date(match: re.Match[str]) -> int | None:
+    day_ms = _midnight_ms(match["year"], match["month"], match["day"])
     # A date without a time or a zone is stored as midnight UTC. `pkn show` prints such a date as the same
     # day in every time zone.
-    if day is None or match["hour"] is None or match["zone"] is None:
-        return day
+    if day_ms is None or match["hour"] is None or match["zone"] is None:
+        return day_ms
     hour, minute, second = int(match["hour"]), int(match["minute"]), int(match["second"] or 0)
     if hour > 24 or minute > 59 or second > 60:
-        return day
-    return _moment(day, hour, minute, second, _offset(match["zone"]))
+        return day_ms
+    return _add_time_of_day(day_ms, hour, minute, second, _parse_zone_offset(match["zone"]))
 
 
-def _moment(day: int, hour: int, minute: int, second: int, offset: int) -> int:
+def _add_time_of_day(day_ms: int, hour: int, minute: int, second: int, offset_minutes: int) -> int:
     if hour == minute == second == 0:
         # Programs write a date without a time as midnight of their zone.
-        return day
-    return day + ((hour * 60 + minute - offset) * 60 + second) * 1000
+        return day_ms
+    return day_ms + ((hour * 60 + minute - offset_minutes) * 60 + second) * 1000
 
 
-def _offset(zone: str) -> int:
+def _parse_zone_offset(zone: str) -> int:
     """Parse a time zone such as `+01:00` into minutes east of UTC."""
     match = re.search(r"([+-])(\d{1,2}):?(\d{2})?$", zone)
     if match is None:
@@ -113,22 +121,22 @@ def _offset(zone: str) -> int:
     return int(f"{match[1]}1") * (int(match[2]) * 60 + int(match[3] or 0))
 
 
-def _with_zone(text: str) -> int | None:
+def _parse_mail_date(text: str) -> int | None:
     """Parse an email date such as `Tue, 05 Mar 2024 10:00:00 +0100` into milliseconds since 1970."""
     try:
-        found = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
+        parsed = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
     except (ValueError, TypeError, IndexError, OverflowError):
         return None
-    if found.tzinfo is None:
+    if parsed.tzinfo is None:
         return None
-    return int(found.timestamp() * 1000)
+    return int(parsed.timestamp() * 1000)
 
 
-def _day(year: int | str, month: int | str, day: int | str) -> int | None:
+def _midnight_ms(year: int | str, month: int | str, day: int | str) -> int | None:
     try:
-        return (datetime.date(int(year), int(month), int(day)).toordinal() - _EPOCH) * _DAY_MS
+        return (datetime.date(int(year), int(month), int(day)).toordinal() - _EPOCH_ORDINAL) * _DAY_MS
     except ValueError:
         return None
 
 
-_EPOCH = datetime.date(1970, 1, 1).toordinal()
+_EPOCH_ORDINAL = datetime.date(1970, 1, 1).toordinal()

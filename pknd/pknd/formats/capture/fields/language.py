@@ -9,25 +9,25 @@ from pkn_protocol.text.languages import LANGUAGES, primary
 
 # RFC 5646, 2.1: a language of two or three letters, then subtags. Registered languages of more letters, and
 # private or grandfathered tags, are not in use for texts.
-_TAG = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8}){0,6}", re.ASCII)
+_LANGUAGE_TAG = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8}){0,6}", re.ASCII)
 LANGUAGE_HINT = "a tag such as en or pt-BR"
 
 
-def language_tag(text: str) -> str:
+def normalise_language_tag(text: str) -> str:
     """Normalize a language tag, such as `pt_BR` to `pt-BR`.
 
     Raises:
         ValueError: it is not a valid tag (RFC 5646).
     """
     tag = text.strip().replace("_", "-")
-    if _TAG.fullmatch(tag) is None or len(tag) > LANG_BYTES:
+    if _LANGUAGE_TAG.fullmatch(tag) is None or len(tag) > LANG_BYTES:
         raise ValueError(f"{text!r} is not a language tag")
-    language, *rest = tag.split("-")
-    return "-".join([language.lower(), *rest])
+    language, *subtags = tag.split("-")
+    return "-".join([language.lower(), *subtags])
 
 
 # Names that people and programs write in place of a tag, in English and in the language itself.
-_NAMES = {
+_TAG_BY_NAME = {
     name: tag
     for tag, names in {
         "ar": "arabic العربية",
@@ -59,18 +59,18 @@ _NAMES = {
 }
 
 
-def language_named(text: str) -> str | None:
+def parse_language(text: str) -> str | None:
     """Turn a tag, a locale such as `en_US.UTF-8`, or a name such as "German" into a language tag."""
-    bare = text.strip().partition(".")[0]
-    if (tag := _NAMES.get(bare.casefold())) is not None:
+    name = text.strip().partition(".")[0]
+    if (tag := _TAG_BY_NAME.get(name.casefold())) is not None:
         return tag
     try:
-        return language_tag(bare)
+        return normalise_language_tag(name)
     except ValueError:
         return None
 
 
-def language_note(tag: str | None) -> str | None:
+def stemming_warning(tag: str | None) -> str | None:
     """Return a warning if search cannot stem words in the language `tag`, such as "ja". Else return None.
 
     Stemming lets "tunnels" find "tunnel". Without it, a word is found only as written.

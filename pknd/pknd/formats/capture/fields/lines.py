@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pknd.formats.capture.fields.parsing import KEY, folded, visible
+from pknd.formats.capture.fields.parsing import FIELD_KEY, normalise_key, strip_invisible
 
 YAML_FENCE, TOML_FENCE = "---", "+++"
 # Closes YAML as well: the end of a document (YAML 1.2.2, 9.1.2), as pandoc reads it.
@@ -12,39 +12,39 @@ YAML_END = "..."
 FENCES = (YAML_FENCE, TOML_FENCE, YAML_END)
 
 
-def bare(line: str) -> str:
-    return visible(line).strip()
+def strip_line(line: str) -> str:
+    return strip_invisible(line).strip()
 
 
-def first_line_at(lines: Sequence[str], begin: int = 0) -> int | None:
+def find_nonblank_line(lines: Sequence[str], begin: int = 0) -> int | None:
     """Return the index of the first line from `begin` on that is not blank."""
-    return next((at for at in range(begin, len(lines)) if bare(lines[at])), None)
+    return next((index for index in range(begin, len(lines)) if strip_line(lines[index])), None)
 
 
-def paragraph_end(lines: Sequence[str], begin: int) -> int:
-    return next((at for at in range(begin, len(lines)) if not bare(lines[at])), len(lines))
+def find_paragraph_end(lines: Sequence[str], begin: int) -> int:
+    return next((index for index in range(begin, len(lines)) if not strip_line(lines[index])), len(lines))
 
 
-def fence_end(lines: Sequence[str], at: int) -> int | None:
-    """Return the index of the line that closes the front matter opened by `lines[at]`, or None."""
-    opening = bare(lines[at])
-    ends = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
-    indented = None
-    for number in range(at + 1, len(lines)):
-        line = lines[number]
-        if not any(end in line for end in ends) or bare(line) not in ends:
+def find_closing_fence(lines: Sequence[str], opening_index: int) -> int | None:
+    """Return the index of the line that closes the front matter opened by `lines[opening_index]`, or None."""
+    opening = strip_line(lines[opening_index])
+    closing_fences = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
+    indented_index = None
+    for index in range(opening_index + 1, len(lines)):
+        line = lines[index]
+        if not any(fence in line for fence in closing_fences) or strip_line(line) not in closing_fences:
             continue
         if not line[0].isspace():
-            return number
-        if indented is None and bare(line) == opening:
-            indented = number
-    return indented  # An indented line counts only if no other closes the block.
+            return index
+        if indented_index is None and strip_line(line) == opening:
+            indented_index = index
+    return indented_index  # An indented line counts only if no other closes the block.
 
 
-def is_field(line: str, known: Sequence[str]) -> bool:
+def is_field_line(line: str, known_names: Sequence[str]) -> bool:
     """Tell whether a line looks like a `key: value` field.
 
-    Without a space after the colon, as in `draft:true`, the key must be one of the `known` field names.
+    Without a space after the colon, as in `draft:true`, the key must be one of the `known_names` field names.
     """
-    match = KEY.match(visible(line))
-    return match is not None and (match["space"] is not None or folded(match["key"]) in known)
+    match = FIELD_KEY.match(strip_invisible(line))
+    return match is not None and (match["space"] is not None or normalise_key(match["key"]) in known_names)

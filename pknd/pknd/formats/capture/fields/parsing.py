@@ -18,19 +18,21 @@ import yaml
 from pkn_protocol.caches import word_cache
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
-KEY = re.compile(
+FIELD_KEY = re.compile(
     r"[\s>*+-]*[\"'“”„‘’]?(?P<key>[^\W\d][\w.-]*(?: [\w-]+){0,2})[\"'“”‘’]?\s*[:=：](?P<space>\s|$)?"
 )
 # With libyaml where PyYAML has it: ten times as fast.
 _Loader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-_NULL = "tag:yaml.org,2002:null"
+_YAML_NULL_TAG = "tag:yaml.org,2002:null"
 # A line at the left edge that begins a field.
-_FIELD = re.compile(r"[\"']?(?P<key>[^\W\d][\w. /-]*?)[\"']?[ \t]*(?::(?=\s|$)|[:=：])[ \t]*(?P<value>.*)")
+_FIELD_LINE = re.compile(
+    r"[\"']?(?P<key>[^\W\d][\w. /-]*?)[\"']?[ \t]*(?::(?=\s|$)|[:=：])[ \t]*(?P<value>.*)"
+)
 _LIST_ITEM = re.compile(r"[ \t]*-[ \t]+(.+)")
-_JOINERS = re.compile(r"[\s._-]+")
+_NAME_SEPARATORS = re.compile(r"[\s._-]+")
 # Fields in which people write a # without quotes.
-_HASHES = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
-_HASH = re.compile(r"\s*#[^\s#]")
+_FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
+_HASHTAG_START = re.compile(r"\s*#[^\s#]")
 # Values nest no deeper and have no more parts than this; YAML's aliases can make any number of them.
 _MAX_LEVELS = 16
 _MAX_PARTS = 2048
@@ -44,119 +46,125 @@ class Field(NamedTuple):
     line: int
 
 
-class ReadFields(NamedTuple):
+class ParsedFields(NamedTuple):
     """Parsed fields in their order, and the numbers of the lines that are invalid."""
 
     entries: Sequence[Field]
-    broken: Sequence[int] = ()
+    invalid_lines: Sequence[int] = ()
 
 
-class NotFields(Exception):
+class FieldSyntaxError(Exception):
     """Error for a block of text that cannot be parsed as fields."""
 
 
-def yaml_fields(block: str, first: int) -> ReadFields:
-    """Parse a YAML block into fields. `first` is the number of its first line in the whole text.
+def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
+    """Parse a YAML block into fields. `first_line_number` is the number of its first line in the whole text.
 
     Raises:
-        NotFields: it is not a YAML mapping.
+        FieldSyntaxError: it is not a YAML mapping.
     """
     lines = block.splitlines() if "#" in block else ()
     try:
         node = _Loader(block).get_single_node()
     except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise NotFields from error
+        raise FieldSyntaxError from error
     if node is None:
-        return ReadFields(())
+        return ParsedFields(())
     if not isinstance(node, yaml.MappingNode):
-        raise NotFields
-    known: dict[int, Value] = {}
-    return ReadFields(
+        raise FieldSyntaxError
+    converted: dict[int, Value] = {}
+    return ParsedFields(
         [
             Field(
-                name, _plain(value, known, 0, lines if name in _HASHES else ()), first + key.start_mark.line
+                name,
+                _convert_yaml_node(value, converted, 0, lines if name in _FIELDS_WITH_HASHTAGS else ()),
+                first_line_number + key.start_mark.line,
             )
             for key, value in node.value
             if isinstance(key, yaml.ScalarNode)
-            for name in (folded(str(key.value)),)
+            for name in (normalise_key(str(key.value)),)
         ]
     )
 
 
-def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence[str] = ()) -> Value:
+def _convert_yaml_node(
+    node: yaml.Node, converted: dict[int, Value], level: int, lines: Sequence[str] = ()
+) -> Value:
     """Convert a YAML node, nested `level` deep, into strings, lists and dicts. An empty value becomes None.
 
-    `known` caches converted nodes by `id()`, since YAML aliases can repeat a node or form a cycle.
+    `converted` caches converted nodes by `id()`, since YAML aliases can repeat a node or form a cycle.
     """
     if isinstance(node, yaml.ScalarNode):
-        value = "" if node.tag == _NULL else str(node.value)
+        value = "" if node.tag == _YAML_NULL_TAG else str(node.value)
         # YAML reads the hashtags in `tags: #a #b` as a comment, so take them from the source `lines`.
         if lines and not node.style and node.end_mark.line < len(lines):
             rest = lines[node.end_mark.line][node.end_mark.column :]
-            value += rest.rstrip() if _HASH.match(rest) else ""
+            value += rest.rstrip() if _HASHTAG_START.match(rest) else ""
         return value.strip() or None
-    if id(node) not in known:
+    if id(node) not in converted:
         # An alias may stand within what it names.
-        known[id(node)] = None
+        converted[id(node)] = None
         if level > _MAX_LEVELS:
             return None
         if isinstance(node, yaml.MappingNode):
-            known[id(node)] = {
-                folded(str(key.value)): _plain(value, known, level + 1)
+            converted[id(node)] = {
+                normalise_key(str(key.value)): _convert_yaml_node(value, converted, level + 1)
                 for key, value in node.value
                 if isinstance(key, yaml.ScalarNode)
             }
         else:
-            known[id(node)] = [_plain(one, known, level + 1, lines) for one in node.value]
-    return known[id(node)]
+            converted[id(node)] = [
+                _convert_yaml_node(child, converted, level + 1, lines) for child in node.value
+            ]
+    return converted[id(node)]
 
 
-def toml_fields(block: str, first: int) -> ReadFields:
-    """Parse a TOML block into fields. `first` is the number of its first line in the whole text.
+def parse_toml_fields(block: str, first_line_number: int) -> ParsedFields:
+    """Parse a TOML block into fields. `first_line_number` is the number of its first line in the whole text.
 
     Raises:
-        NotFields: it is not valid TOML.
+        FieldSyntaxError: it is not valid TOML.
     """
     try:
         table = tomllib.loads(block)
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise NotFields from error
-    numbers = {
-        folded(match["key"]): first + place
-        for place, line in reversed(list(enumerate(block.splitlines())))
-        if (match := KEY.match(visible(line))) is not None
+        raise FieldSyntaxError from error
+    line_numbers = {
+        normalise_key(match["key"]): first_line_number + index
+        for index, line in reversed(list(enumerate(block.splitlines())))
+        if (match := FIELD_KEY.match(strip_invisible(line))) is not None
     }
-    return ReadFields(
+    return ParsedFields(
         [
-            Field(name, _written(value), numbers.get(name, first))
+            Field(name, _convert_value(value), line_numbers.get(name, first_line_number))
             for key, value in table.items()
-            for name in (folded(key),)
+            for name in (normalise_key(key),)
         ]
     )
 
 
-def json_fields(text: str) -> tuple[ReadFields, int]:
+def parse_json_fields(text: str) -> tuple[ParsedFields, int]:
     """Parse the JSON object at the start of a text into fields. Also return its end offset.
 
     Raises:
-        NotFields: the text does not start with one.
+        FieldSyntaxError: the text does not start with one.
     """
     begin = len(text) - len(text.lstrip())
-    decoder = json.JSONDecoder(object_pairs_hook=_Pairs)
+    decoder = json.JSONDecoder(object_pairs_hook=_JsonPairs)
     try:
         pairs, end = decoder.raw_decode(text, begin)
     except (ValueError, RecursionError) as error:
-        raise NotFields from error
-    if not isinstance(pairs, _Pairs) or not pairs:
-        raise NotFields
-    return ReadFields([Field(folded(key), _written(value), 1) for key, value in pairs]), end
+        raise FieldSyntaxError from error
+    if not isinstance(pairs, _JsonPairs) or not pairs:
+        raise FieldSyntaxError
+    return ParsedFields([Field(normalise_key(key), _convert_value(value), 1) for key, value in pairs]), end
 
 
-class _Pairs(list[tuple[str, object]]):
+class _JsonPairs(list[tuple[str, object]]):
     """JSON object as a list of pairs, so that duplicate keys are kept."""
 
 
-def _written(value: object) -> Value:
+def _convert_value(value: object) -> Value:
     """Convert a TOML or JSON value into strings, lists and dicts."""
     match value:
         case None:
@@ -165,82 +173,88 @@ def _written(value: object) -> Value:
             return str(value).lower()
         case datetime.date() | datetime.time():
             return value.isoformat()
-        case _Pairs():
-            return {folded(key): _written(one) for key, one in value}
+        case _JsonPairs():
+            return {normalise_key(key): _convert_value(child) for key, child in value}
         case dict():
-            return {folded(str(key)): _written(one) for key, one in value.items()}
+            return {normalise_key(str(key)): _convert_value(child) for key, child in value.items()}
         case list():
-            return [_written(one) for one in value]
+            return [_convert_value(child) for child in value]
         case _:
             return str(value)
 
 
-def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
+def recover_fields(lines: Sequence[str], first_line_number: int) -> ParsedFields:
     """Recover as many fields as possible from invalid YAML, by parsing each field separately.
 
-    `first` is the line number of `lines[0]` in the whole text.
+    `first_line_number` is the line number of `lines[0]` in the whole text.
     """
     entries: list[Field] = []
-    broken: list[int] = []
-    for at, part in _parts(lines):
-        match = _FIELD.match(visible(part[0]))
+    invalid_lines: list[int] = []
+    for index, field_lines in _group_lines_by_field(lines):
+        match = _FIELD_LINE.match(strip_invisible(field_lines[0]))
         if match is None:
-            broken.append(first + at)
+            invalid_lines.append(first_line_number + index)
             continue
         try:
-            found = yaml_fields("".join(part), first + at).entries
-        except NotFields:
-            found = ()
-        if not found:  # An invalid field keeps its raw text.
-            items = [item[1].strip() for line in part[1:] if (item := _LIST_ITEM.match(line))]
+            fields = parse_yaml_fields("".join(field_lines), first_line_number + index).entries
+        except FieldSyntaxError:
+            fields = ()
+        if not fields:  # An invalid field keeps its raw text.
+            items = [item[1].strip() for line in field_lines[1:] if (item := _LIST_ITEM.match(line))]
             value = match["value"].strip().strip("\"'")
-            found = [Field(folded(match["key"]), list(items) if items and not value else value, first + at)]
-            broken.append(first + at)
-        entries.extend(found)
-    return ReadFields(entries, broken)
+            fields = [
+                Field(
+                    normalise_key(match["key"]),
+                    list(items) if items and not value else value,
+                    first_line_number + index,
+                )
+            ]
+            invalid_lines.append(first_line_number + index)
+        entries.extend(fields)
+    return ParsedFields(entries, invalid_lines)
 
 
-def _parts(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
+def _group_lines_by_field(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
     """Split YAML lines into one group for each field. Yield each group's start index and lines."""
     begin: int | None = None
-    for at, line in enumerate(lines):
+    for index, line in enumerate(lines):
         if line[:1] in " \t-]})" and begin is not None:
             continue
         if begin is not None:
-            yield begin, lines[begin:at]
-        begin = at if line.strip() and not line.startswith("#") else None
+            yield begin, lines[begin:index]
+        begin = index if line.strip() and not line.startswith("#") else None
     if begin is not None:
         yield begin, lines[begin:]
 
 
-def flat(value: Value) -> Iterator[str]:
+def flatten_strings(value: Value) -> Iterator[str]:
     """Yield the strings in a value, flattening nested lists."""
-    waiting: list[Iterator[Value]] = [iter((value,))]
+    stack: list[Iterator[Value]] = [iter((value,))]
     for _ in range(_MAX_PARTS):
-        one = next(waiting[-1], _END)
-        if one is _END:
-            waiting.pop()
-            if not waiting:
+        current = next(stack[-1], _END_SENTINEL)
+        if current is _END_SENTINEL:
+            stack.pop()
+            if not stack:
                 return
-        elif isinstance(one, str):
-            yield one
-        elif isinstance(one, list):
-            waiting.append(iter(one))
+        elif isinstance(current, str):
+            yield current
+        elif isinstance(current, list):
+            stack.append(iter(current))
 
 
-_END = "\0end"
+_END_SENTINEL = "\0end"
 
 
 @word_cache(maxsize=1024)
-def joined(name: str) -> str:
+def strip_separators(name: str) -> str:
     """Remove the separators from a lower-case field name, so `created_at` equals `createdat`."""
-    return _JOINERS.sub("", name)
+    return _NAME_SEPARATORS.sub("", name)
 
 
-def folded(key: str) -> str:
-    return " ".join(visible(key).split()).casefold()
+def normalise_key(key: str) -> str:
+    return " ".join(strip_invisible(key).split()).casefold()
 
 
-def visible(text: str) -> str:
+def strip_invisible(text: str) -> str:
     """Remove invisible characters, such as a byte order mark or a zero-width space."""
     return text if text.isascii() else "".join(char for char in text if unicodedata.category(char) != "Cf")

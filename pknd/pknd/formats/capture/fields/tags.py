@@ -9,19 +9,19 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.limits import TAG_BYTES
 from pknd.base.errors import DomainError
 
-_HINT = "write one or more words, as in physics or physics/fluids"
+_BAD_TAG_HINT = "write one or more words, as in physics or physics/fluids"
 # Joiners stand within words of Persian and of Indian languages, and within emoji.
-_JOINERS = "\u200c\u200d"
+_ZERO_WIDTH_JOINERS = "\u200c\u200d"
 # Control and format characters, halves of surrogate pairs, private use: not seen, or seen as something else.
-_UNSEEN = ("Cc", "Cf", "Cs", "Co")
-_SHOWN_CHARS = 40
+_INVISIBLE_CATEGORIES = ("Cc", "Cf", "Cs", "Co")
+_MAX_QUOTED_CHARS = 40
 
 
 class BadTag(DomainError):
     """Error for a text that cannot be a tag."""
 
     def __init__(self, problem: str) -> None:
-        super().__init__(ErrorCode.BAD_REQUEST, problem, _HINT)
+        super().__init__(ErrorCode.BAD_REQUEST, problem, _BAD_TAG_HINT)
 
 
 def clean_tag(text: str) -> str:
@@ -33,12 +33,15 @@ def clean_tag(text: str) -> str:
     tag = "-".join(text.strip().lstrip("#").split())
     if not tag:
         raise BadTag("a tag is empty")
-    unseen = next((char for char in tag if category(char) in _UNSEEN and char not in _JOINERS), None)
-    if unseen is not None:
-        raise BadTag(f"a tag contains the invisible character U+{ord(unseen):04X}")
+    invisible_char = next(
+        (char for char in tag if category(char) in _INVISIBLE_CATEGORIES and char not in _ZERO_WIDTH_JOINERS),
+        None,
+    )
+    if invisible_char is not None:
+        raise BadTag(f"a tag contains the invisible character U+{ord(invisible_char):04X}")
     size = len(tag.encode("utf-8"))
     if size > TAG_BYTES:
-        raise BadTag(f"the tag {tag[:_SHOWN_CHARS]}… has {size} bytes, and the maximum is {TAG_BYTES}")
+        raise BadTag(f"the tag {tag[:_MAX_QUOTED_CHARS]}… has {size} bytes, and the maximum is {TAG_BYTES}")
     return tag
 
 

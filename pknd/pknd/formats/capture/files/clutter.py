@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 
 MAILBOX_FOLDER = "pkn-mailbox"
 """A followed folder would publish a mailbox's files into that mailbox, without end."""
-NEVER_TAKEN = frozenset(
+NEVER_IMPORTED_NAMES = frozenset(
     {
         *(".git", ".hg", ".svn", ".jj", ".bzr"),
         *(".gitignore", ".pknignore", ".gitkeep", ".gitattributes", ".gitmodules"),
@@ -19,7 +19,7 @@ NEVER_TAKEN = frozenset(
 )
 """Names that an import skips silently: metadata of version control, file managers and `pkn export`."""
 
-_FOLDERS = {
+_CLUTTER_FOLDERS = {
     "node_modules": "installed packages",
     "bower_components": "installed packages",
     "__pycache__": "a cache",
@@ -40,9 +40,9 @@ _FOLDERS = {
     "lost+found": "trash",
     "System Volume Information": "system data",
 }
-_TRASH_OF_A_VOLUME = re.compile(r"\.Trash-[0-9]+")
+_VOLUME_TRASH = re.compile(r"\.Trash-[0-9]+")
 
-_BUILDS = {
+_BUILD_FOLDERS = {
     "target": ("Cargo.toml", "pom.xml", "build.sbt"),
     "build": (
         *("build.gradle", "build.gradle.kts", "CMakeLists.txt", "setup.py", "pyproject.toml"),
@@ -67,13 +67,17 @@ _BUILDS = {
     "book": ("book.toml",),
 }
 """Names of build output folders, each with the project files of which one must be in the parent folder."""
-_LOGSEQ = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
+_LOGSEQ_FOLDERS = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
-_MARKS = {"CACHEDIR.TAG": "a cache", "pyvenv.cfg": "installed packages", "conda-meta": "installed packages"}
+_MARKER_FILES = {
+    "CACHEDIR.TAG": "a cache",
+    "pyvenv.cfg": "installed packages",
+    "conda-meta": "installed packages",
+}
 
-PACKAGE = "a package, which a Mac shows as one file"
-_PACKAGES = (
+PACKAGE_REASON = "a package, which a Mac shows as one file"
+_PACKAGE_SUFFIXES = (
     *(".photoslibrary", ".photolibrary", ".migratedphotolibrary", ".aplibrary", ".lrdata", ".lrlibrary"),
     *(
         ".musiclibrary",
@@ -88,16 +92,25 @@ _PACKAGES = (
     *(".dtbase2", ".ofocus", ".abbu", ".icbu", ".sparsebundle", ".backupbundle", ".vmwarevm", ".pvm", ".utm"),
     *(".xcodeproj", ".xcworkspace", ".xcarchive"),
 )
-_PACKAGES_OR_WORDS = (".app", ".pages", ".numbers", ".key", ".band", ".bundle", ".framework", ".workflow")
+_AMBIGUOUS_PACKAGE_SUFFIXES = (
+    ".app",
+    ".pages",
+    ".numbers",
+    ".key",
+    ".band",
+    ".bundle",
+    ".framework",
+    ".workflow",
+)
 """A folder of notes may have such a name too, as "example.app" does."""
-_IN_PACKAGES = frozenset(
+_PACKAGE_ENTRY_NAMES = frozenset(
     {
         *("Contents", "Info.plist", "Wrapper", "Versions", "projectData", "Alternatives"),
         *("Index.zip", "Metadata", "preview.jpg", "QuickLook", "buildVersionHistory.plist"),
     }
 )
 
-_UNFINISHED = (
+_PARTIAL_DOWNLOAD_SUFFIXES = (
     ".crdownload",
     ".partial",
     ".part",
@@ -109,17 +122,17 @@ _UNFINISHED = (
     ".!ut",
     ".aria2",
 )
-PLACEHOLDER = "a placeholder for a file in the cloud"
-_IN_THE_CLOUD = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
-_VIM_TEST = "4913"
+PLACEHOLDER_REASON = "a placeholder for a file in the cloud"
+_CLOUD_PLACEHOLDER_SUFFIXES = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
+_VIM_PROBE_NAME = "4913"
 """Vim makes a file of this name to see whether it can write in a folder."""
-_BACKUP = re.compile(
+_BACKUP_NAME = re.compile(
     r"(?:~|\.(?:sw[nop]|bak\d*|bkp|wbk|xlk|autosave|kate-swp)|___jb_(?:old|tmp|bak)___"
     r"|\.[a-z]\w{0,7}\.(?:orig|rej|old|backup|asd|save(?:\.\d+)?))$|^#.*#$"
     r"|\((?:autosaved|autorecovered|automatisch (?:gespeichert|wiederhergestellt)|autoguardado"
     r"|(?:enregistré|récupéré|récupération) automatique(?:ment)?|recuperado autom[aá]ticamente)\)"
 )
-_TEMPORARY = re.compile(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
+_TEMPORARY_NAME = re.compile(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
 _CONFLICT_MARK = re.compile(
     r"""\.sync-conflict-\d{8}-\d{6}                         # Syncthing
     | _conflict-(?:[^/]*-)?\d{8}-\d{6}                      # ownCloud
@@ -134,7 +147,7 @@ _CONFLICT_MARK = re.compile(
     re.VERBOSE,
 )
 # Dropbox, Nextcloud and others add a remark in brackets, in the user's language.
-_REMARK = re.compile(r"\((?:[^()]|\([^()]*\))*\)")
+_BRACKETED_REMARK = re.compile(r"\((?:[^()]|\([^()]*\))*\)")
 _CONFLICT_WORD = re.compile(
     "confli[ct]|konfli[kc]|конфл[иі]кт|ristiriit|ütköz|çakış|bercanggah|bentrok|xung đột|διένεξ"
     "|競合|コンフリクト|冲突|衝突|충돌|ขัดแย้ง|تعارض|התנגש"
@@ -146,73 +159,76 @@ _COPY_WORD = re.compile(
 _CONFLICT_TIME = re.compile(
     r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
 )
-_MERGE_TOOL = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
-CONFLICT_COPY = "a copy from a sync conflict"
-_HIDDEN_TEMPORARY = re.compile(r"\.goutputstream-\w+|\..+\.\w+\.[A-Za-z0-9]{6}")  # GNOME, rsync
+_MERGE_TOOL_COPY = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
+CONFLICT_COPY_REASON = "a copy from a sync conflict"
+_HIDDEN_TEMPORARY_NAME = re.compile(r"\.goutputstream-\w+|\..+\.\w+\.[A-Za-z0-9]{6}")  # GNOME, rsync
 
 
-def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
+def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | None:
     """Return why an import skips a folder of this name, such as "trash", or None if it does not.
 
-    `beside` has the names in the parent folder. For example, a `setup.py` marks `x.egg-info` as build output.
+    `sibling_names` has the names in the parent folder. For example, a `setup.py` marks `x.egg-info` as build
+    output.
     """
-    if name in _FOLDERS:
-        return _FOLDERS[name]
-    if _TRASH_OF_A_VOLUME.fullmatch(name):
+    if name in _CLUTTER_FOLDERS:
+        return _CLUTTER_FOLDERS[name]
+    if _VOLUME_TRASH.fullmatch(name):
         return "trash"
-    if name in _LOGSEQ and "config.edn" in beside:
-        return _LOGSEQ[name]
-    if name.endswith(".egg-info") and beside & {"setup.py", "pyproject.toml", "setup.cfg"}:
+    if name in _LOGSEQ_FOLDERS and "config.edn" in sibling_names:
+        return _LOGSEQ_FOLDERS[name]
+    if name.endswith(".egg-info") and sibling_names & {"setup.py", "pyproject.toml", "setup.cfg"}:
         return "built files"
-    for project in _BUILDS.get(name, ()):
-        if project in beside or ("*" in project and any(fnmatchcase(one, project) for one in beside)):
-            return f"built files, by {project} beside it"
-    return CONFLICT_COPY if _is_conflict_copy(name.lower()) else None
+    for project_file in _BUILD_FOLDERS.get(name, ()):
+        if project_file in sibling_names or (
+            "*" in project_file and any(fnmatchcase(sibling, project_file) for sibling in sibling_names)
+        ):
+            return f"built files, by {project_file} beside it"
+    return CONFLICT_COPY_REASON if _is_conflict_copy(name.lower()) else None
 
 
-def clutter_by_content(names: AbstractSet[str]) -> str | None:
+def contents_clutter_reason(names: AbstractSet[str]) -> str | None:
     """Return why an import skips a folder, or None. `names` are the files and folders in it."""
-    return next((reason for mark, reason in _MARKS.items() if mark in names), None)
+    return next((reason for marker, reason in _MARKER_FILES.items() if marker in names), None)
 
 
-def is_package(name: str, names: AbstractSet[str]) -> bool:
+def is_mac_package(name: str, names: AbstractSet[str]) -> bool:
     """Tell whether a folder with the entries `names` is a Mac's package."""
-    if name.lower().endswith(_PACKAGES_OR_WORDS):
-        has_notes = any(inner.lower().endswith((".md", ".org")) for inner in names)
-        return not (has_notes or _IN_PACKAGES.isdisjoint(names))
-    return name.lower().endswith(_PACKAGES)
+    if name.lower().endswith(_AMBIGUOUS_PACKAGE_SUFFIXES):
+        has_notes = any(entry_name.lower().endswith((".md", ".org")) for entry_name in names)
+        return not (has_notes or _PACKAGE_ENTRY_NAMES.isdisjoint(names))
+    return name.lower().endswith(_PACKAGE_SUFFIXES)
 
 
-def placeholders_of(name: str) -> tuple[str, ...]:
+def cloud_placeholder_names(name: str) -> tuple[str, ...]:
     """List the names that a file may have while it is only in the cloud."""
-    return f".{name}.icloud", *(name + suffix for suffix in _IN_THE_CLOUD)
+    return f".{name}.icloud", *(name + suffix for suffix in _CLOUD_PLACEHOLDER_SUFFIXES)
 
 
-def clutter_file(name: str) -> str | None:
+def file_clutter_reason(name: str) -> str | None:
     """Return why an import skips a file of this name, or None."""
-    if _MERGE_TOOL.search(name):
+    if _MERGE_TOOL_COPY.search(name):
         return "a copy from a merge conflict"
     if re.search(r"\.Conflict\.\w+$", name):  # Resilio
-        return CONFLICT_COPY
+        return CONFLICT_COPY_REASON
     name = name.lower()
     if name.startswith(("~$", ".~lock.", ".#")) or name.endswith((".laccdb", ".idlk")):
         return "a lock file"
-    if _BACKUP.search(name):
+    if _BACKUP_NAME.search(name):
         return "an editor's backup"
     if name.startswith("._"):
         return "metadata of macOS"
-    if name.endswith(_UNFINISHED):
+    if name.endswith(_PARTIAL_DOWNLOAD_SUFFIXES):
         return "an unfinished download"
-    if name.endswith(_IN_THE_CLOUD):
-        return PLACEHOLDER
-    if _TEMPORARY.search(name) or name == _VIM_TEST:
+    if name.endswith(_CLOUD_PLACEHOLDER_SUFFIXES):
+        return PLACEHOLDER_REASON
+    if _TEMPORARY_NAME.search(name) or name == _VIM_PROBE_NAME:
         return "a temporary file"
-    return CONFLICT_COPY if _is_conflict_copy(name) else None
+    return CONFLICT_COPY_REASON if _is_conflict_copy(name) else None
 
 
 def is_transient(name: str) -> bool:
     """Tell whether a file is only a step of a download, a save or a merge."""
-    return clutter_file(name) is not None or _HIDDEN_TEMPORARY.fullmatch(name) is not None
+    return file_clutter_reason(name) is not None or _HIDDEN_TEMPORARY_NAME.fullmatch(name) is not None
 
 
 def _is_conflict_remark(remark: str) -> bool:
@@ -225,5 +241,6 @@ def _is_conflict_copy(name: str) -> bool:
     """Tell whether a lower-case name is that of a sync tool's conflict copy."""
     return _CONFLICT_MARK.search(name) is not None or any(
         _is_conflict_remark(remark)
-        for remark in _REMARK.findall(unicodedata.normalize("NFKC", name)) + _REMARK.findall(name)
+        for remark in _BRACKETED_REMARK.findall(unicodedata.normalize("NFKC", name))
+        + _BRACKETED_REMARK.findall(name)
     )

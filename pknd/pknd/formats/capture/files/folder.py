@@ -15,31 +15,31 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.files.clutter import (
-    CONFLICT_COPY,
+    CONFLICT_COPY_REASON,
     MAILBOX_FOLDER,
-    NEVER_TAKEN,
-    PACKAGE,
-    PLACEHOLDER,
-    clutter_by_content,
-    clutter_file,
-    clutter_folder,
-    is_package,
+    NEVER_IMPORTED_NAMES,
+    PACKAGE_REASON,
+    PLACEHOLDER_REASON,
+    contents_clutter_reason,
+    file_clutter_reason,
+    folder_clutter_reason,
+    is_mac_package,
 )
-from pknd.formats.capture.files.ignore_rules import IgnoreRules, rules_above
-from pknd.formats.capture.files.reading import shown
-from pknd.formats.capture.files.unreadable import cause_of, unless_absent, unreadable
+from pknd.formats.capture.files.ignore_rules import IgnoreRules, read_parent_rules
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.unreadable import find_read_error, suppress_missing, unreadable_error
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.secrets.files import (
-    secret_by_entries,
-    secret_file,
-    secret_folder,
+    find_secret_by_entries,
+    find_secret_by_folder_name,
+    find_secret_in_file,
 )
 
 # Deeper than any real tree of notes. It also ends a loop of mounts.
 MAX_FOLDER_DEPTH = 64
 
 
-class Memory(Enum):
+class ExclusionScope(Enum):
     """How something that is left out is remembered, so that it does not go out when the reason vanishes."""
 
     FILE = auto()
@@ -54,16 +54,16 @@ class FoundFile:
     path: Path
     root: Path
     problem: CaptureError | None = None
-    ignored: str | None = None  # The reason to skip it.
-    secret: bool = False  # It is skipped because it contains keys or passwords.
-    corrected: bool = False  # Releases up to 0.6 took it.
+    skip_reason: str | None = None  # The reason to skip it.
+    is_secret: bool = False  # It is skipped because it contains keys or passwords.
+    is_newly_skipped: bool = False  # Releases up to 0.6 took it.
     cause: OSError | None = None  # The failed read behind the problem.
-    memory: Memory | None = None
-    waits: bool = False  # It is skipped only because it was kept back before.
+    remember_as: ExclusionScope | None = None
+    is_kept_back: bool = False  # It is skipped only because it was kept back before.
 
 
-def waiting_file(path: Path, root: Path, cause: OSError) -> FoundFile:
-    return FoundFile(path, root, unreadable(path, cause), cause=cause_of(cause, path))
+def unreadable_file(path: Path, root: Path, cause: OSError) -> FoundFile:
+    return FoundFile(path, root, unreadable_error(path, cause), cause=find_read_error(cause, path))
 
 
 class KnownFiles(Protocol):
@@ -79,239 +79,306 @@ class KnownFiles(Protocol):
         """Tell whether a regular file is unchanged since the earlier scan. Raises OSError."""
 
 
-def mailbox_refusal(path: Path) -> CaptureError | None:
+def mailbox_import_error(path: Path) -> CaptureError | None:
     if MAILBOX_FOLDER not in Path(os.path.realpath(path)).parts:
         return None
-    return CaptureError(ErrorCode.NOT_CAPTURED, f"{shown(path)} is a team's mailbox, and cannot be imported")
+    return CaptureError(
+        ErrorCode.NOT_CAPTURED, f"{format_path(path)} is a team's mailbox, and cannot be imported"
+    )
 
 
 def walk(
     roots: Sequence[Path],
-    everything: bool = False,
+    include_all: bool = False,
     *,
-    also: AbstractSet[Path] = frozenset(),
-    known: KnownFiles | None = None,
+    included_paths: AbstractSet[Path] = frozenset(),
+    known_files: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
     """List the files to import from the files and folders `roots`. Skipped ones are listed with the reason.
 
-    Secrets, ignored files and clutter are skipped, unless `everything` is true or `also` has the path.
-    Files in a folder that are unchanged since the earlier scan `known` are not listed at all.
+    Secrets, ignored files and clutter are skipped, unless `include_all` is true or `included_paths` has the
+    path. Files in a folder that are unchanged since the earlier scan `known_files` are not listed at all.
     """
     # A root itself is skipped only if secret or, when there are several roots, clutter.
     seen: set[str] = set()
-    named = frozenset(str(Path.cwd() / root) for root in roots)
+    named_paths = frozenset(str(Path.cwd() / root) for root in roots)
     for root in roots:
         absolute = Path.cwd() / root
-        if refusal := mailbox_refusal(absolute):
+        if refusal := mailbox_import_error(absolute):
             # Among several roots it came from a shell's `*`.
             if len(roots) == 1:
                 yield FoundFile(absolute, absolute.parent, refusal)
         elif os.path.isdir(absolute):  # noqa: PTH112 - this one never raises
-            one = _Walk(absolute.resolve(), seen, named, everything, also, known)
-            listed = len(roots) > 1
-            rules = rules_above(str(absolute))
+            walker = _FolderWalker(
+                absolute.resolve(), seen, named_paths, include_all, included_paths, known_files
+            )
+            has_several_roots = len(roots) > 1
+            rules = read_parent_rules(str(absolute))
             reason = None
-            if listed and not absolute.name.startswith("."):
-                reason = one.why_folder(str(absolute), absolute.name, _beside(absolute), rules)
+            if has_several_roots and not absolute.name.startswith("."):
+                reason = walker.folder_skip_reason(
+                    str(absolute), absolute.name, _list_siblings(absolute), rules
+                )
             if reason is None:
-                rules = rules.for_named(str(absolute))
-                yield from one.below(str(absolute), rules, 0, judged=listed, chosen=absolute in also)
+                rules = rules.for_named_folder(str(absolute))
+                yield from walker.scan_folder(
+                    str(absolute),
+                    rules,
+                    0,
+                    check_clutter=has_several_roots,
+                    is_requested=absolute in included_paths,
+                )
             else:
-                yield reason.of(absolute, one.root)
+                yield reason.to_found_file(absolute, walker.root)
         elif str(absolute) not in seen:
             seen.add(str(absolute))
             try:
-                is_checked = not everything and absolute not in also and absolute.is_file()
-                secret = secret_file(str(absolute), absolute.name) if is_checked else None
+                is_checked = not include_all and absolute not in included_paths and absolute.is_file()
+                secret = find_secret_in_file(str(absolute), absolute.name) if is_checked else None
                 if secret is None:
                     yield FoundFile(absolute, absolute.parent)
                 else:
-                    yield _Reason(secret, secret=True, memory=Memory.FILE).of(absolute, absolute.parent)
+                    yield _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.FILE).to_found_file(
+                        absolute, absolute.parent
+                    )
             except OSError as error:
-                yield waiting_file(absolute, absolute.parent, error)
+                yield unreadable_file(absolute, absolute.parent, error)
 
 
 @value_class
-class _Reason:
-    words: str
-    secret: bool = False
-    corrected: bool = False
-    memory: Memory | None = None
+class _SkipReason:
+    message: str
+    is_secret: bool = False
+    is_newly_skipped: bool = False
+    remember_as: ExclusionScope | None = None
 
-    def of(self, path: Path, root: Path) -> FoundFile:
+    def to_found_file(self, path: Path, root: Path) -> FoundFile:
         return FoundFile(
-            path, root, ignored=self.words, secret=self.secret, corrected=self.corrected, memory=self.memory
+            path,
+            root,
+            skip_reason=self.message,
+            is_secret=self.is_secret,
+            is_newly_skipped=self.is_newly_skipped,
+            remember_as=self.remember_as,
         )
 
 
-_PACKAGE = _Reason(PACKAGE, corrected=True, memory=Memory.TREE)
+_SKIPPED_PACKAGE = _SkipReason(PACKAGE_REASON, is_newly_skipped=True, remember_as=ExclusionScope.TREE)
 
 
 @value_class
-class _Walk:
+class _FolderWalker:
     """State of the recursive scan of one root folder. It keeps paths as strings, which is faster."""
 
     root: Path
-    seen: set[str]
-    named: AbstractSet[str]
-    everything: bool
-    also: AbstractSet[Path]
-    known: KnownFiles | None
+    seen_paths: set[str]
+    named_paths: AbstractSet[str]
+    include_all: bool
+    included_paths: AbstractSet[Path]
+    known_files: KnownFiles | None
 
-    def below(
-        self, folder: str, rules: IgnoreRules, level: int, *, judged: bool = True, chosen: bool = False
+    def scan_folder(
+        self,
+        folder: str,
+        rules: IgnoreRules,
+        depth: int,
+        *,
+        check_clutter: bool = True,
+        is_requested: bool = False,
     ) -> Iterator[FoundFile]:
-        """Yield the files in a folder and all its subfolders. `level` is the folder's depth below the root.
+        """Yield the files in a folder and all its subfolders. `depth` is the folder's depth below the root.
 
-        If `judged` is true, the folder may be skipped as clutter because of its content.
-        `chosen` means that the user asked to include it, so ignore rules and clutter checks do not apply.
+        If `check_clutter` is true, the folder may be skipped as clutter because of its content.
+        `is_requested` means that the user asked to include it, so ignore rules and clutter checks do not
+        apply.
         """
         try:
-            with os.scandir(folder) as listed:
-                entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
+            with os.scandir(folder) as scan:
+                entries = sorted(scan, key=lambda entry: os.fsencode(entry.name))
         except OSError as error:
-            yield waiting_file(Path(folder), self.root, error)
+            yield unreadable_file(Path(folder), self.root, error)
             return
         names = frozenset(entry.name for entry in entries)
-        reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
+        reason = (
+            None
+            if self._is_force_included(folder)
+            else _skip_reason_by_entries(names, check_clutter=check_clutter and not is_requested)
+        )
         parent = Path(folder)
-        if reason is None and judged and not chosen and is_package(parent.name, names):
-            reason = None if self._wants_package(parent, rules) else _PACKAGE
+        if reason is None and check_clutter and not is_requested and is_mac_package(parent.name, names):
+            reason = None if self._is_package_requested(parent, rules) else _SKIPPED_PACKAGE
         if reason is not None:
-            yield reason.of(parent, self.root)
+            yield reason.to_found_file(parent, self.root)
             return
-        if level and self.known is not None and (why := self.known.kept_back_reason(folder)):
-            yield FoundFile(parent, self.root, ignored=why, memory=Memory.TREE, waits=True)
+        if (
+            depth
+            and self.known_files is not None
+            and (kept_back_reason := self.known_files.kept_back_reason(folder))
+        ):
+            yield FoundFile(
+                parent,
+                self.root,
+                skip_reason=kept_back_reason,
+                remember_as=ExclusionScope.TREE,
+                is_kept_back=True,
+            )
             return
-        rules = rules.inside(folder, names)
-        if self.known is not None:
-            self.known.record_folder(folder)
+        rules = rules.for_subfolder(folder, names)
+        if self.known_files is not None:
+            self.known_files.record_folder(folder)
         for entry in entries:
-            if entry.name in NEVER_TAKEN:
+            if entry.name in NEVER_IMPORTED_NAMES:
                 continue
             try:
                 is_file = entry.is_file(follow_symlinks=False)
-                if self.known is not None and is_file and self.known.is_known(entry, rules):
+                if self.known_files is not None and is_file and self.known_files.is_known(entry, rules):
                     continue
                 path = parent / entry.name
                 # Links are not followed, so that an import never publishes what lies elsewhere.
                 if system.mark_of(entry) == "link":
-                    if self.everything or not entry.name.startswith("."):
-                        yield from _linked(path, self.root)
+                    if self.include_all or not entry.name.startswith("."):
+                        yield from _check_symlink(path, self.root)
                 elif entry.is_dir(follow_symlinks=False):
-                    yield from self._folder(entry, names, rules, level + 1, chosen=chosen)
+                    yield from self._scan_subfolder(entry, names, rules, depth + 1, is_requested=is_requested)
                 elif not is_file:
-                    if self.everything or not entry.name.startswith("."):
-                        problem = CaptureError("not-a-file", f"{shown(path)} is not a regular file")
+                    if self.include_all or not entry.name.startswith("."):
+                        problem = CaptureError("not-a-file", f"{format_path(path)} is not a regular file")
                         yield FoundFile(path, self.root, problem)
-                elif entry.path not in self.seen:
-                    self.seen.add(entry.path)
-                    reason = self.why_file(entry, rules, chosen=chosen)
-                    yield FoundFile(path, self.root) if reason is None else reason.of(path, self.root)
+                elif entry.path not in self.seen_paths:
+                    self.seen_paths.add(entry.path)
+                    reason = self.file_skip_reason(entry, rules, is_requested=is_requested)
+                    yield (
+                        FoundFile(path, self.root)
+                        if reason is None
+                        else reason.to_found_file(path, self.root)
+                    )
             except OSError as error:
-                yield waiting_file(parent / entry.name, self.root, error)
+                yield unreadable_file(parent / entry.name, self.root, error)
 
-    def _wants_package(self, path: Path, rules: IgnoreRules) -> bool:
-        if self._is_taken(str(path)) or rules.ignoring(str(path), is_folder=True) == "":
+    def _is_package_requested(self, path: Path, rules: IgnoreRules) -> bool:
+        if self._is_force_included(str(path)) or rules.excluding_file(str(path), is_folder=True) == "":
             return True
         # If all beside it is named too, a shell's `*` has named it.
-        return str(path) in self.named and any(
-            name[0] != "." and str(path.parent / name) not in self.named for name in _beside(path)
+        return str(path) in self.named_paths and any(
+            name[0] != "." and str(path.parent / name) not in self.named_paths
+            for name in _list_siblings(path)
         )
 
-    def _folder(
+    def _scan_subfolder(
         self,
         entry: os.DirEntry[str],
-        beside: AbstractSet[str],
+        sibling_names: AbstractSet[str],
         rules: IgnoreRules,
-        level: int,
+        depth: int,
         *,
-        chosen: bool,
+        is_requested: bool,
     ) -> Iterator[FoundFile]:
-        reason = self.why_folder(entry.path, entry.name, beside, rules, chosen=chosen)
+        reason = self.folder_skip_reason(
+            entry.path, entry.name, sibling_names, rules, is_requested=is_requested
+        )
         if (
             reason is None
             and system.mark_of(entry) == "hidden"
-            and not (chosen or self._is_taken(entry.path))
+            and not (is_requested or self._is_force_included(entry.path))
         ):
-            reason = _Reason(HIDDEN)
+            reason = _SkipReason(HIDDEN)
         path = Path(entry.path)
         if reason is not None:
-            yield reason.of(path, self.root)
-        elif level >= MAX_FOLDER_DEPTH:
+            yield reason.to_found_file(path, self.root)
+        elif depth >= MAX_FOLDER_DEPTH:
             problem = CaptureError(
-                "too-deep", f"{shown(path)} is {MAX_FOLDER_DEPTH} folders deep, the maximum"
+                "too-deep", f"{format_path(path)} is {MAX_FOLDER_DEPTH} folders deep, the maximum"
             )
             yield FoundFile(path, self.root, problem)
         else:
-            yield from self.below(entry.path, rules, level, chosen=chosen or path in self.also)
+            yield from self.scan_folder(
+                entry.path, rules, depth, is_requested=is_requested or path in self.included_paths
+            )
 
-    def _is_taken(self, path: str) -> bool:
-        return self.everything or (bool(self.also) and Path(path) in self.also)
+    def _is_force_included(self, path: str) -> bool:
+        return self.include_all or (bool(self.included_paths) and Path(path) in self.included_paths)
 
-    def why_folder(
-        self, path: str, name: str, beside: AbstractSet[str], rules: IgnoreRules, *, chosen: bool = False
-    ) -> _Reason | None:
+    def folder_skip_reason(
+        self,
+        path: str,
+        name: str,
+        sibling_names: AbstractSet[str],
+        rules: IgnoreRules,
+        *,
+        is_requested: bool = False,
+    ) -> _SkipReason | None:
         """Return why an import skips a folder, or None if it does not.
 
-        `beside` has the names in the parent folder. `chosen` means that the user asked to include a folder
-        above this one. Then the folder is skipped only if it holds secrets.
+        `sibling_names` has the names in the parent folder. `is_requested` means that the user asked to
+        include a folder above this one. Then the folder is skipped only if it holds secrets.
         """
-        if self._is_taken(path):
+        if self._is_force_included(path):
             return None
-        if (secret := secret_folder(name)) is not None:
-            return _Reason(secret, secret=True, memory=Memory.TREE)
-        if chosen:
+        if (secret := find_secret_by_folder_name(name)) is not None:
+            return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.TREE)
+        if is_requested:
             return None
-        said = rules.ignoring(path, is_folder=True)
-        if said:
-            corrected = not rules.ignoring(path, is_folder=True, literally=True)
-            memory = Memory.TREE if clutter_folder(name, beside) else Memory.FOLDER
-            return _Reason(f"by {said}", corrected=corrected, memory=memory)
-        if said != "" and (clutter := clutter_folder(name, beside)):
-            return _Reason(clutter, memory=None if clutter == CONFLICT_COPY else Memory.TREE)
-        return _Reason(HIDDEN) if name.startswith(".") else None
+        ignore_file = rules.excluding_file(path, is_folder=True)
+        if ignore_file:
+            is_newly_skipped = not rules.excluding_file(path, is_folder=True, exact_only=True)
+            remember_as = (
+                ExclusionScope.TREE if folder_clutter_reason(name, sibling_names) else ExclusionScope.FOLDER
+            )
+            return _SkipReason(
+                f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=remember_as
+            )
+        if ignore_file != "" and (clutter := folder_clutter_reason(name, sibling_names)):
+            return _SkipReason(
+                clutter, remember_as=None if clutter == CONFLICT_COPY_REASON else ExclusionScope.TREE
+            )
+        return _SkipReason(HIDDEN) if name.startswith(".") else None
 
-    def why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
+    def file_skip_reason(
+        self, entry: os.DirEntry[str], rules: IgnoreRules, *, is_requested: bool
+    ) -> _SkipReason | None:
         """Return why an import skips a file, or None if it does not. Blocking.
 
-        `chosen` means that the user asked to include a folder above the file. Then only secrets and cloud
-        files that are not downloaded are skipped.
+        `is_requested` means that the user asked to include a folder above the file. Then only secrets and
+        cloud files that are not downloaded are skipped.
 
         Raises:
             OSError: a failed read leaves it open.
         """
-        if self._is_taken(entry.path):
+        if self._is_force_included(entry.path):
             return None
         mark = system.mark_of(entry)
         # First, since the look for secrets would download it. Notes are small, and say who sees a picture.
         if (
             mark == "cloud"
-            and entry.path not in self.named
+            and entry.path not in self.named_paths
             and not entry.name.lower().endswith(NOTE_SUFFIXES)
         ):
-            return _Reason(PLACEHOLDER)
-        is_wanted = chosen or entry.path in self.named
-        reason = None if is_wanted else _by_rules(entry, rules, is_hidden=mark == "hidden")
+            return _SkipReason(PLACEHOLDER_REASON)
+        is_wanted = is_requested or entry.path in self.named_paths
+        reason = None if is_wanted else _skip_reason_by_rules(entry, rules, is_hidden=mark == "hidden")
         try:
-            if (secret := secret_file(entry.path, entry.name)) is not None:
-                return _Reason(secret, secret=True, memory=Memory.FILE)
+            if (secret := find_secret_in_file(entry.path, entry.name)) is not None:
+                return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.FILE)
         except OSError:
             if reason is None:
                 raise
-        if reason is None and not is_wanted and (error := rules.error):
+        if reason is None and not is_wanted and (error := rules.read_error):
             raise error.with_traceback(None)
         return reason
 
 
-def _by_rules(entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool) -> _Reason | None:
-    if said := rules.ignoring(entry.path, is_folder=False):
-        corrected = not rules.ignoring(entry.path, is_folder=False, literally=True)
-        return _Reason(f"by {said}", corrected=corrected, memory=Memory.FILE)
-    clutter = None if said == "" else clutter_file(entry.name)
+def _skip_reason_by_rules(
+    entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool
+) -> _SkipReason | None:
+    if ignore_file := rules.excluding_file(entry.path, is_folder=False):
+        is_newly_skipped = not rules.excluding_file(entry.path, is_folder=False, exact_only=True)
+        return _SkipReason(
+            f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=ExclusionScope.FILE
+        )
+    clutter = None if ignore_file == "" else file_clutter_reason(entry.name)
     if clutter is None and (entry.name.startswith(".") or is_hidden):
         clutter = HIDDEN
-    return None if clutter is None else _Reason(clutter)
+    return None if clutter is None else _SkipReason(clutter)
 
 
 class HiddenFiles:
@@ -321,42 +388,50 @@ class HiddenFiles:
     """
 
     def __init__(self, root: Path) -> None:
-        self._walk = _Walk(root, set(), frozenset(), False, frozenset(), None)
-        self._folders: dict[Path, _Listing | None] = {}
+        self._walker = _FolderWalker(root, set(), frozenset(), False, frozenset(), None)
+        self._listings: dict[Path, _Listing | None] = {}
 
-    def has(self, path: Path) -> bool:
+    def is_only_hidden(self, path: Path) -> bool:
         """Raises OSError if a failed read leaves it open."""
-        root = self._walk.root
-        if not path.is_relative_to(root) or not any(one[0] == "." for one in path.relative_to(root).parts):
+        root = self._walker.root
+        if not path.is_relative_to(root) or not any(part[0] == "." for part in path.relative_to(root).parts):
             return False
-        listing = self._listing(path.parent)
+        listing = self._cached_listing(path.parent)
         if listing is None or (entry := listing.entries.get(path.name)) is None:
             return False
-        if error := listing.rules.error:
+        if error := listing.rules.read_error:
             raise error.with_traceback(None)
         is_file = entry.is_file(follow_symlinks=False)
-        return is_file and _is_mild(self._walk.why_file(entry, listing.rules, chosen=False))
+        return is_file and _is_at_most_hidden(
+            self._walker.file_skip_reason(entry, listing.rules, is_requested=False)
+        )
 
-    def _listing(self, folder: Path) -> _Listing | None:
-        if folder not in self._folders:
-            rules, listing = self._rules(folder), None
-            with unless_absent(folder):
-                listing = None if rules is None else _listed(folder, rules)
-            self._folders[folder] = listing
-        return self._folders[folder]
+    def _cached_listing(self, folder: Path) -> _Listing | None:
+        if folder not in self._listings:
+            rules, listing = self._inherited_rules(folder), None
+            with suppress_missing(folder):
+                listing = None if rules is None else _list_folder(folder, rules)
+            self._listings[folder] = listing
+        return self._listings[folder]
 
-    def _rules(self, folder: Path) -> IgnoreRules | None:
+    def _inherited_rules(self, folder: Path) -> IgnoreRules | None:
         """Return the `.gitignore` and `.pknignore` rules that a folder inherits from its parent folders.
 
         Return None if an import would skip the folder even if it were not hidden, as with secrets.
         """
-        if folder == self._walk.root:
-            return rules_above(str(folder)).for_named(str(folder))
-        above = self._listing(folder.parent) if len(folder.parts) <= 2 * MAX_FOLDER_DEPTH else None
-        if above is None or (entry := above.entries.get(folder.name)) is None:
+        if folder == self._walker.root:
+            return read_parent_rules(str(folder)).for_named_folder(str(folder))
+        parent_listing = (
+            self._cached_listing(folder.parent) if len(folder.parts) <= 2 * MAX_FOLDER_DEPTH else None
+        )
+        if parent_listing is None or (entry := parent_listing.entries.get(folder.name)) is None:
             return None
-        reason = self._walk.why_folder(entry.path, entry.name, above.entries.keys(), above.rules)
-        return above.rules if system.mark_of(entry) != "link" and _is_mild(reason) else None
+        reason = self._walker.folder_skip_reason(
+            entry.path, entry.name, parent_listing.entries.keys(), parent_listing.rules
+        )
+        return (
+            parent_listing.rules if system.mark_of(entry) != "link" and _is_at_most_hidden(reason) else None
+        )
 
 
 @value_class
@@ -365,42 +440,43 @@ class _Listing:
     rules: IgnoreRules
 
 
-def _listed(folder: Path, rules: IgnoreRules) -> _Listing | None:
-    with os.scandir(folder) as listed:
-        entries = {entry.name: entry for entry in listed}
-    if _by_entries(entries.keys(), judged=True) is not None:
+def _list_folder(folder: Path, rules: IgnoreRules) -> _Listing | None:
+    with os.scandir(folder) as scan:
+        entries = {entry.name: entry for entry in scan}
+    if _skip_reason_by_entries(entries.keys(), check_clutter=True) is not None:
         return None
-    taken = {name: entry for name, entry in entries.items() if name not in NEVER_TAKEN}
-    return _Listing(taken, rules.inside(str(folder), entries))
+    importable = {name: entry for name, entry in entries.items() if name not in NEVER_IMPORTED_NAMES}
+    return _Listing(importable, rules.for_subfolder(str(folder), entries))
 
 
-def _is_mild(reason: _Reason | None) -> bool:
-    return reason is None or reason.words == HIDDEN
+def _is_at_most_hidden(reason: _SkipReason | None) -> bool:
+    return reason is None or reason.message == HIDDEN
 
 
-def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
+def _skip_reason_by_entries(names: AbstractSet[str], *, check_clutter: bool) -> _SkipReason | None:
     """Return why an import skips a folder that contains the files `names`, or None if it does not.
 
-    The names may show that the folder holds secrets or clutter. Clutter counts only if `judged` is true.
+    The names may show that the folder holds secrets or clutter. Clutter counts only if `check_clutter` is
+    true.
     """
-    if (secret := secret_by_entries(names)) is not None:
-        return _Reason(secret, secret=True, memory=Memory.TREE)
-    clutter = clutter_by_content(names) if judged else None
-    return None if clutter is None else _Reason(clutter, memory=Memory.TREE)
+    if (secret := find_secret_by_entries(names)) is not None:
+        return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.TREE)
+    clutter = contents_clutter_reason(names) if check_clutter else None
+    return None if clutter is None else _SkipReason(clutter, remember_as=ExclusionScope.TREE)
 
 
-def _beside(path: Path) -> AbstractSet[str]:
+def _list_siblings(path: Path) -> AbstractSet[str]:
     try:
-        return frozenset(one.name for one in path.parent.iterdir())
+        return frozenset(sibling.name for sibling in path.parent.iterdir())
     except OSError:
         return frozenset()
 
 
-def _linked(path: Path, root: Path) -> Iterator[FoundFile]:
+def _check_symlink(path: Path, root: Path) -> Iterator[FoundFile]:
     try:
         target = path.resolve(strict=True)
     except (OSError, RuntimeError):
-        yield FoundFile(path, root, CaptureError("broken-link", f"{shown(path)} is a broken link"))
+        yield FoundFile(path, root, CaptureError("broken-link", f"{format_path(path)} is a broken link"))
         return
     # A symbolic link to a file inside adds nothing: the walk meets that file under its own name.
     if not target.is_relative_to(root):
@@ -408,6 +484,8 @@ def _linked(path: Path, root: Path) -> Iterator[FoundFile]:
             path,
             root,
             CaptureError(
-                "link-out", f"{shown(path)} links to a file outside the folder", "import that file by name"
+                "link-out",
+                f"{format_path(path)} links to a file outside the folder",
+                "import that file by name",
             ),
         )

@@ -17,22 +17,22 @@ from pathlib import Path
 from unicodedata import normalize
 
 from pkn_protocol.values import value_class
-from pknd.formats.capture.files.clutter import placeholders_of
+from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import is_there, read_error, unless_absent
+from pknd.formats.capture.files.unreadable import file_exists, read_error, suppress_missing
 
 _MAX_IGNORE_FILE_BYTES = 1024 * 1024
 """Limit on an ignore file, far more than people write."""
-_OWN, _GIT = ".pknignore", ".gitignore"
-_NAMES = {name: (name, *placeholders_of(name)) for name in (_OWN, _GIT)}
-_READINGS = 5
+_PKNIGNORE, _GITIGNORE = ".pknignore", ".gitignore"
+_NAMES_ON_DISK = {name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)}
+_VARIANT_COUNT = 5
 
 _Matcher = Callable[[str], bool | None]
 """Tells whether a path is excluded or included; None if no rule matches."""
 
 
 @value_class
-class _Patterns:
+class _IgnoreFile:
     """Patterns of one ignore file."""
 
     base: str  # the folder that they apply to, with a trailing slash
@@ -45,110 +45,129 @@ class _Patterns:
 class IgnoreRules:
     """Rules of all `.gitignore` and `.pknignore` files that apply in a folder, the innermost first."""
 
-    git: tuple[_Patterns, ...] = ()
-    own: tuple[_Patterns, ...] = ()
+    git_files: tuple[_IgnoreFile, ...] = ()
+    pkn_files: tuple[_IgnoreFile, ...] = ()
 
-    def inside(self, folder: str, names: Container[str]) -> IgnoreRules:
+    def for_subfolder(self, folder: str, names: Container[str]) -> IgnoreRules:
         """Return these rules plus those of the subfolder `folder`, which has the entries `names`."""
-        git, own = self.git, self.own
+        git_files, pkn_files = self.git_files, self.pkn_files
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
-            git = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
-        if any(name in names for name in _NAMES[_GIT]):
-            git = _read(folder, _GIT) + git
-        if any(name in names for name in _NAMES[_OWN]):
-            own = _read(folder, _OWN) + own
-        return IgnoreRules(git, own)
+            git_files = _read_ignore_file(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
+        if any(name in names for name in _NAMES_ON_DISK[_GITIGNORE]):
+            git_files = _read_ignore_file(folder, _GITIGNORE) + git_files
+        if any(name in names for name in _NAMES_ON_DISK[_PKNIGNORE]):
+            pkn_files = _read_ignore_file(folder, _PKNIGNORE) + pkn_files
+        return IgnoreRules(git_files, pkn_files)
 
     @property
-    def error(self) -> OSError | None:
+    def read_error(self) -> OSError | None:
         """The reason why some of the rules are unknown."""
-        return next((patterns.error for patterns in self.own + self.git if patterns.error), None)
+        return next(
+            (ignore_file.error for ignore_file in self.pkn_files + self.git_files if ignore_file.error), None
+        )
 
-    def ignoring(self, path: str, *, is_folder: bool, literally: bool = False) -> str | None:
+    def excluding_file(self, path: str, *, is_folder: bool, exact_only: bool = False) -> str | None:
         """Return the name of the ignore file, such as ".gitignore", that excludes a path.
 
         Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
         """
-        if not (self.own or self.git):
+        if not (self.pkn_files or self.git_files):
             return None
-        first = next(verdicts := self._verdicts(path + "/" * is_folder))
-        return first if first or literally else next(filter(None, verdicts), first)
+        exact_verdict = next(verdicts := self._verdicts(path + "/" * is_folder))
+        return exact_verdict if exact_verdict or exact_only else next(filter(None, verdicts), exact_verdict)
 
-    def for_named(self, folder: str) -> IgnoreRules:
+    def for_named_folder(self, folder: str) -> IgnoreRules:
         """Drop the readings that exclude a folder, since the user has named it."""
         verdicts = list(self._verdicts(folder + "/"))
 
-        def kept(patterns: _Patterns) -> _Patterns:
-            matchers = {at: matcher for at, matcher in patterns.matchers.items() if not verdicts[at]}
-            return replace(patterns, matchers=matchers)
+        def drop_excluding_variants(ignore_file: _IgnoreFile) -> _IgnoreFile:
+            matchers = {
+                variant: matcher for variant, matcher in ignore_file.matchers.items() if not verdicts[variant]
+            }
+            return replace(ignore_file, matchers=matchers)
 
-        return IgnoreRules(tuple(map(kept, self.git)), tuple(map(kept, self.own)))
+        return IgnoreRules(
+            tuple(map(drop_excluding_variants, self.git_files)),
+            tuple(map(drop_excluding_variants, self.pkn_files)),
+        )
 
     def _verdicts(self, path: str) -> Iterator[str | None]:
-        files = [(patterns, _spellings(path[len(patterns.base) :])) for patterns in self.own + self.git]
-        for at in range(_READINGS):
-            for patterns, paths in files:
-                if at in patterns.matchers and (is_excluded := patterns.matchers[at](paths[at])) is not None:
-                    yield patterns.name if is_excluded else ""
+        files = [
+            (ignore_file, _spelling_variants(path[len(ignore_file.base) :]))
+            for ignore_file in self.pkn_files + self.git_files
+        ]
+        for variant in range(_VARIANT_COUNT):
+            for ignore_file, paths in files:
+                if (
+                    variant in ignore_file.matchers
+                    and (is_excluded := ignore_file.matchers[variant](paths[variant])) is not None
+                ):
+                    yield ignore_file.name if is_excluded else ""
                     break
             else:
                 yield None
 
 
-def rules_above(folder: str) -> IgnoreRules:
+def read_parent_rules(folder: str) -> IgnoreRules:
     """Read the ignore files in all parent folders of `folder`."""
     rules = IgnoreRules()
     for parent in reversed(Path(folder).parents):
         try:
-            names = [name for name in (".git", *_NAMES[_GIT], *_NAMES[_OWN]) if is_there(parent / name)]
+            names = [
+                name
+                for name in (".git", *_NAMES_ON_DISK[_GITIGNORE], *_NAMES_ON_DISK[_PKNIGNORE])
+                if file_exists(parent / name)
+            ]
         except OSError as error:
-            return IgnoreRules(own=(_Patterns("", "", {}, error),))
-        rules = rules.inside(str(parent), names)
+            return IgnoreRules(pkn_files=(_IgnoreFile("", "", {}, error),))
+        rules = rules.for_subfolder(str(parent), names)
     return rules
 
 
-def stated_rules(folder: Path, text: str) -> IgnoreRules:
+def rules_from_settings(folder: Path, text: str) -> IgnoreRules:
     """Make rules of lines in a program's settings."""
-    return IgnoreRules((_parse(str(folder), "settings", text),))
+    return IgnoreRules((_parse_ignore_file(str(folder), "settings", text),))
 
 
-def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
+def _read_ignore_file(folder: str, name: str) -> tuple[_IgnoreFile, ...]:
     path = Path(folder, name)
     try:
-        with unless_absent(path), open_regular(path) as file:
+        with suppress_missing(path), open_regular(path) as file:
             if len(data := file.read(_MAX_IGNORE_FILE_BYTES + 1)) > _MAX_IGNORE_FILE_BYTES:
                 raise read_error(path, "it is too large")
             # PowerShell's `>` writes UTF-16.
-            is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+            is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
             text = (
-                data.decode("utf-16", "replace") if is_wide else data.decode("utf-8-sig", "surrogateescape")
+                data.decode("utf-16", "replace") if is_utf16 else data.decode("utf-8-sig", "surrogateescape")
             )
-            return (_parse(folder, name, text),)
-        if name in _NAMES and not path.exists():
+            return (_parse_ignore_file(folder, name, text),)
+        if name in _NAMES_ON_DISK and not path.exists():
             raise read_error(path, "it is only in the cloud, or a broken link")
     except OSError as error:
-        return (_Patterns("", name, {}, error),)
+        return (_IgnoreFile("", name, {}, error),)
     return ()
 
 
-def _parse(folder: str, name: str, text: str) -> _Patterns:
+def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
     # Older programs of Windows write its Western code page.
-    meant = re.sub("[\udc80-\udcff]", lambda byte: chr(ord(byte[0]) & 0xFF), text)
-    slashed = re.sub(r"(?m)^(!?)\./", r"\1/", meant.replace("\\", "/")) if name == _OWN else meant
-    readings = (text, *_spellings(meant)[1:3], *_spellings(slashed)[3:])
-    matchers = dict(enumerate(map(cache(_compile), readings)))
-    return _Patterns(folder.removesuffix(os.sep) + os.sep, name, matchers)
+    decoded = re.sub("[\udc80-\udcff]", lambda byte: chr(ord(byte[0]) & 0xFF), text)
+    with_forward_slashes = (
+        re.sub(r"(?m)^(!?)\./", r"\1/", decoded.replace("\\", "/")) if name == _PKNIGNORE else decoded
+    )
+    variants = (text, *_spelling_variants(decoded)[1:3], *_spelling_variants(with_forward_slashes)[3:])
+    matchers = dict(enumerate(map(cache(_compile_matcher), variants)))
+    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers)
 
 
-def _spellings(text: str) -> tuple[str, ...]:
+def _spelling_variants(text: str) -> tuple[str, ...]:
     """Spell a text for each reading. The last two differ from those before only in their separators."""
     composed = normalize("NFC", text)
     folded = composed.casefold()
     return text, composed, folded, composed, folded
 
 
-def _compile(text: str) -> _Matcher:
+def _compile_matcher(text: str) -> _Matcher:
     from pathspec import GitIgnoreSpec
 
     lines = []
@@ -158,4 +177,4 @@ def _compile(text: str) -> _Matcher:
             lines.append(line)
     spec = GitIgnoreSpec.from_lines(lines)
     # Most readings are equal, and ask for the same path in a row.
-    return lru_cache(_READINGS)(lambda path: spec.check_file(path).include)
+    return lru_cache(_VARIANT_COUNT)(lambda path: spec.check_file(path).include)

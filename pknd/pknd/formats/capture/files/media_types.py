@@ -10,9 +10,9 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, DOCUMENT_BY_TYPE, suff
 
 # Enough for every signature, and for telling text from bytes.
 HEAD_BYTES = 64 * 1024
-PLAIN_BYTES = "application/octet-stream"
+OCTET_STREAM = "application/octet-stream"
 # Formats that may be all ASCII, and are no texts to read: what they hold is code for a printer or a program.
-_WRITTEN_IN_ASCII = (
+_ASCII_FORMAT_SIGNATURES = (
     (b"%PDF-", "application/pdf"),
     (b"%!PS", "application/postscript"),
     (b"{\\rtf", "application/rtf"),
@@ -23,34 +23,37 @@ _SHORT_SIGNATURES = (
     (rb"BM.{4}\0{4}", "image/bmp"),
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
 )
-BOXES = rb".{4}(?:ftyp|moov|mdat|wide|free|skip)"
+MP4_SIGNATURE = rb".{4}(?:ftyp|moov|mdat|wide|free|skip)"
 """The beginning of MP4 of any maker's brand, and of QuickTime from before brands."""
-RECORDINGS = {
+RECORDING_SIGNATURES = {
     ".mp3": (rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]", "audio/mpeg"),
     ".aac": (rb"\xff[\xf0\xf1\xf8\xf9]", "audio/aac"),
-    ".mov": (BOXES, "video/quicktime"),
-    ".3gp": (BOXES, "video/3gpp"),
+    ".mov": (MP4_SIGNATURE, "video/quicktime"),
+    ".3gp": (MP4_SIGNATURE, "video/3gpp"),
     **dict.fromkeys((".amr", ".awb"), (rb"#!AMR", "audio/amr")),
-    **dict.fromkeys((".m4a", ".m4b"), (BOXES, "audio/mp4")),
-    **dict.fromkeys((".mp4", ".m4v"), (BOXES, "video/mp4")),
+    **dict.fromkeys((".m4a", ".m4b"), (MP4_SIGNATURE, "audio/mp4")),
+    **dict.fromkeys((".mp4", ".m4v"), (MP4_SIGNATURE, "video/mp4")),
     **dict.fromkeys((".mts", ".m2ts", ".ts"), (rb"(?:G.{187}){3}|(?:.{4}G.{187}){3}", "video/mp2t")),
 }
 """The beginning and type of recordings that puremagic misses, or takes for films, by their suffix."""
-_OFFICE_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
+_OFFICE_ZIP_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
-_TEXT_CONTROLS = frozenset(b"\t\n\f\r\x1b")
-_UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_TEXT_CONTROL_BYTES = frozenset(b"\t\n\f\r\x1b")
+_UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 # puremagic's guesses from a few bytes are guesses; below this it is not sure enough to be told to others.
 _MIN_CONFIDENCE = 0.4
 
 
-def is_text(head: bytes, *, whole: bool) -> bool:
-    """Tell whether a file's first bytes (`head`) are UTF-8 text. `whole` says they are the entire file."""
-    if b"\0" in head or _ascii_format(head) is not None:
+def is_text(head: bytes, *, is_complete: bool) -> bool:
+    """Tell whether a file's first bytes (`head`) are UTF-8 text.
+
+    `is_complete` says they are the entire file.
+    """
+    if b"\0" in head or _ascii_format_type(head) is not None:
         return False
     try:
         # Unless `head` is the whole file, it may end in the middle of a character.
-        codecs.getincrementaldecoder("utf-8")().decode(head, final=whole)
+        codecs.getincrementaldecoder("utf-8")().decode(head, final=is_complete)
     except UnicodeDecodeError:
         return False
     return True
@@ -58,88 +61,94 @@ def is_text(head: bytes, *, whole: bool) -> bool:
 
 def may_be_text(head: bytes) -> bool:
     """Tell whether bytes that are not UTF-8 look like text in another encoding."""
-    if head.startswith(_UTF16_MARKS):
+    if head.startswith(_UTF16_BOMS):
         return True
-    return _ascii_format(head) is None and not any(
-        byte < 0x20 and byte not in _TEXT_CONTROLS for byte in set(head)
+    return _ascii_format_type(head) is None and not any(
+        byte < 0x20 and byte not in _TEXT_CONTROL_BYTES for byte in set(head)
     )
 
 
-def rough_text(head: bytes) -> str:
+def decode_roughly(head: bytes) -> str:
     """Decode bytes of unknown encoding roughly, so that at least their ASCII characters are right."""
-    for mark in (*_UTF16_MARKS, codecs.BOM_UTF8):
-        head = head.removeprefix(mark)
+    for bom in (*_UTF16_BOMS, codecs.BOM_UTF8):
+        head = head.removeprefix(bom)
     return head.replace(b"\0", b"").decode("latin-1")
 
 
-def has_signature(head: bytes) -> bool:
+def has_ascii_format_signature(head: bytes) -> bool:
     """Tell whether bytes begin like PDF, PostScript or RTF, which may be ASCII but are not plain text."""
-    return _ascii_format(head) is not None
+    return _ascii_format_type(head) is not None
 
 
-def _ascii_format(head: bytes) -> str | None:
-    return next((kind for mark, kind in _WRITTEN_IN_ASCII if head.startswith(mark)), None)
+def _ascii_format_type(head: bytes) -> str | None:
+    return next((kind for signature, kind in _ASCII_FORMAT_SIGNATURES if head.startswith(signature)), None)
 
 
-def text_type(name: str) -> str:
+def text_media_type(name: str) -> str:
     """Return the media type of a text file by the suffix of its name."""
     return text_format(name).media_type
 
 
-def document_type(head: bytes, name: str) -> str | None:
+def detect_document_type(head: bytes, name: str) -> str | None:
     """Detect a document format such as PDF. The file's suffix and its first bytes must agree."""
-    kind = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
-    if kind is None or not re.match(kind.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()):
+    document_format = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
+    if document_format is None or not re.match(
+        document_format.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()
+    ):
         return None
-    return kind.media_type
+    return document_format.media_type
 
 
-def _zip_type(head: bytes) -> str:
+def _detect_zip_type(head: bytes) -> str:
     """Detect the media type of a zip file, which may be a document such as a Word file."""
     for kind in DOCUMENT_BY_TYPE:
         if b"mimetype" + kind.encode() in head[:256]:
             return kind
-    for entry, suffix in _OFFICE_ENTRIES.items():
+    for entry, suffix in _OFFICE_ZIP_ENTRIES.items():
         if entry in head:
             return DOCUMENT_BY_SUFFIX[suffix].media_type
     return "application/zip"
 
 
-def media_type(head: bytes, name: str, *, whole: bool) -> str:
-    """Detect a file's media type from its first bytes (`head`). `whole` says that they are the entire file.
+def detect_media_type(head: bytes, name: str, *, is_complete: bool) -> str:
+    """Detect a file's media type from its first bytes (`head`).
+
+    `is_complete` says that they are the entire file.
 
     A UTF-8 file without NUL bytes is text, and the suffix of `name` gives its type. Other files are
     recognised by their signature. An unknown one is `application/octet-stream`.
     """
-    if (known := document_type(head, name)) is not None:
-        return known
-    if is_text(head, whole=whole):
-        return text_type(name)
-    if (known := _ascii_format(head)) is not None:
-        return known
-    known = _by_signature(head, name)
-    if known in DOCUMENT_BY_TYPE and head.startswith(b"PK"):
-        return _zip_type(head)
-    begins, played = RECORDINGS.get(suffix_of(name), (b"", ""))
+    if (detected := detect_document_type(head, name)) is not None:
+        return detected
+    if is_text(head, is_complete=is_complete):
+        return text_media_type(name)
+    if (detected := _ascii_format_type(head)) is not None:
+        return detected
+    detected = _detect_by_signature(head, name)
+    if detected in DOCUMENT_BY_TYPE and head.startswith(b"PK"):
+        return _detect_zip_type(head)
+    recording_signature, recording_type = RECORDING_SIGNATURES.get(suffix_of(name), (b"", ""))
     if (
-        played
-        and not known.startswith(("audio/", played.partition("/")[0]))
-        and re.match(begins, head, re.DOTALL)
+        recording_type
+        and not detected.startswith(("audio/", recording_type.partition("/")[0]))
+        and re.match(recording_signature, head, re.DOTALL)
     ):
-        return played
-    if known == PLAIN_BYTES:
-        return next((kind for mark, kind in _SHORT_SIGNATURES if re.match(mark, head, re.DOTALL)), known)
-    return known
+        return recording_type
+    if detected == OCTET_STREAM:
+        return next(
+            (kind for signature, kind in _SHORT_SIGNATURES if re.match(signature, head, re.DOTALL)), detected
+        )
+    return detected
 
 
-def _by_signature(head: bytes, name: str) -> str:
+def _detect_by_signature(head: bytes, name: str) -> str:
     import puremagic
 
     try:
         # The suffix alone: puremagic 2 opens a file of the given name.
         matches = puremagic.magic_string(head, filename=PurePath(name).suffix)
     except (puremagic.PureError, ValueError, IndexError):
-        return PLAIN_BYTES
+        return OCTET_STREAM
     for match in matches:
         if (
             match.mime_type
@@ -147,4 +156,4 @@ def _by_signature(head: bytes, name: str) -> str:
             and not match.mime_type.startswith("text/")
         ):
             return str(match.mime_type)
-    return PLAIN_BYTES
+    return OCTET_STREAM

@@ -14,30 +14,30 @@ from urllib.parse import unquote
 from pkn_protocol.file_formats import suffix_of, text_format
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
-from pknd.formats.capture.fields.audience import PRIVATE, readers_of
+from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.media_types import (
     HEAD_BYTES,
-    PLAIN_BYTES,
-    document_type,
-    has_signature,
+    OCTET_STREAM,
+    decode_roughly,
+    detect_document_type,
+    detect_media_type,
+    has_ascii_format_signature,
     is_text,
     may_be_text,
-    media_type,
-    rough_text,
-    text_type,
+    text_media_type,
 )
-from pknd.formats.capture.files.regular_files import NotRegular, open_regular, refuse_database
-from pknd.formats.capture.files.unreadable import check_downloaded, unreadable
-from pknd.formats.capture.notes.export_notes import NOTE_NAME, with_noted_fields
+from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular, refuse_database
+from pknd.formats.capture.files.unreadable import check_downloaded, unreadable_error
+from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, apply_manifest
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.notes.stated_fields import narrowed
+from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
 from pknd.formats.capture.parsed_content import (
-    ANALYSED_TEXT_BYTES,
+    MAX_ANALYSED_BYTES,
+    MAX_NOTE_BYTES,
     REFERENCE_ABOVE_BYTES,
-    WHOLE_NOTE_BYTES,
     CaptureError,
     ItemKind,
     ParsedContent,
@@ -46,16 +46,16 @@ from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, withou
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
 
-_SECTION, _KEY = "InternetShortcut", "URL"
+_SHORTCUT_SECTION, _SHORTCUT_URL_KEY = "InternetShortcut", "URL"
 _NOTION_ID = re.compile(r" [0-9a-f]{32}$")
 # Folders that site generators do not publish, such as Jekyll's drafts.
-_HELD_BACK = frozenset({"_drafts", "_private"})
+_PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
-_ROUGH_BYTES = 8 * 1024
-_NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
+_FRONT_MATTER_PROBE_BYTES = 8 * 1024
+_NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
-def capture_file(path: Path, *, heeds_folders: bool = True) -> ParsedContent:
+def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedContent:
     """Read and parse one file, to make an item of it.
 
     Raises:
@@ -64,107 +64,119 @@ def capture_file(path: Path, *, heeds_folders: bool = True) -> ParsedContent:
     refuse_database(path)
     try:
         file = open_regular(path)
-    except NotRegular:
+    except NotRegularFile:
         raise CaptureError(
-            "not-a-file", f"{shown(path)} is not a regular file", "name a file, or import a folder"
+            "not-a-file", f"{format_path(path)} is not a regular file", "name a file, or import a folder"
         ) from None
     except FileNotFoundError:
-        raise CaptureError("not-found", f"{shown(path)} does not exist", "check the path") from None
+        raise CaptureError("not-found", f"{format_path(path)} does not exist", "check the path") from None
     except OSError as error:
-        raise unreadable(path, error) from error
+        raise unreadable_error(path, error) from error
     with file:
-        about = os.fstat(file.fileno())
+        file_stat = os.fstat(file.fileno())
         try:
-            parsed = with_noted_fields(_capture(path, file, about.st_size), path)
+            parsed = apply_manifest(_capture_open_file(path, file, file_stat.st_size), path)
             if parsed.audience is None:
-                check_downloaded(str(path).removesuffix(path.name) + NOTE_NAME)
+                check_downloaded(str(path).removesuffix(path.name) + MANIFEST_NAME)
         except OSError as error:
-            raise unreadable(path, error) from error
+            raise unreadable_error(path, error) from error
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
-    folder = next((part for part in parts if heeds_folders and part in _HELD_BACK), None)
-    if folder is not None and (parsed.audience != PRIVATE or parsed.circle is not None):
-        reason = f"it is in a folder {folder}"
+    private_folder = next(
+        (part for part in parts if honour_private_folders and part in _PRIVATE_FOLDERS), None
+    )
+    if private_folder is not None and (parsed.audience != PRIVATE or parsed.circle is not None):
+        reason = f"it is in a folder {private_folder}"
         return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
     return parsed
 
 
-def _capture(path: Path, file: IO[bytes], size: int) -> ParsedContent:
+def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     head = file.read(HEAD_BYTES)
-    whole = len(head) >= size
-    if whole and (address := address_in(path.name, head)) is not None:
-        return _capture_address(path, address)
-    if (kind := document_type(head, path.name)) is not None:
-        name = file_name(path)
-        document = ParsedContent(ItemKind.FILE, name, kind, name=name)
+    is_complete = len(head) >= size
+    if is_complete and (address := extract_shortcut_url(path.name, head)) is not None:
+        return _capture_bookmark(path, address)
+    if (content_type := detect_document_type(head, path.name)) is not None:
+        name = utf8_file_name(path)
+        document = ParsedContent(ItemKind.FILE, name, content_type, name=name)
         if size > REFERENCE_ABOVE_BYTES:
             return replace(document, path=path, size=size)
         data = head + file.read(REFERENCE_ABOVE_BYTES)
         return replace(document, data=data, size=len(data))
-    is_utf8 = is_text(head, whole=whole)
+    is_utf8 = is_text(head, is_complete=is_complete)
     if size <= REFERENCE_ABOVE_BYTES:
-        data = head + (b"" if whole else file.read(REFERENCE_ABOVE_BYTES))
+        data = head + (b"" if is_complete else file.read(REFERENCE_ABOVE_BYTES))
         return capture_text(path, data, size) if is_utf8 else _capture_bytes(path, data)
-    if not is_utf8 and _decoded(head) is None:
-        return _in_place(path, head, size)
+    if not is_utf8 and _decode_non_utf8(head) is None:
+        return _capture_by_reference(path, head, size)
     # A note's last line can keep it private, or the picture that it links.
-    kind, fits = text_type(path.name), size <= WHOLE_NOTE_BYTES
-    is_note = kind == MARKDOWN or (kind == "text/plain" and text_format(path.name).reader == "prose")
-    end_counts = (kind == MARKDOWN and fits) or (is_note and _may_be_tagged(file))
+    content_type, is_within_limit = text_media_type(path.name), size <= MAX_NOTE_BYTES
+    is_note = content_type == MARKDOWN or (
+        content_type == "text/plain" and text_format(path.name).reader == "prose"
+    )
+    needs_full_text = (content_type == MARKDOWN and is_within_limit) or (
+        is_note and _may_have_audience_tag(file)
+    )
     file.seek(0)
-    data = file.read(size if end_counts and fits else ANALYSED_TEXT_BYTES)
-    parsed = capture_text(path, data, size) if is_utf8 else _in_place(path, data, size)
-    if end_counts and not fits:
-        return _doubted(parsed, "it seems to have a tag such as #private, and is too large to tell")
+    data = file.read(size if needs_full_text and is_within_limit else MAX_ANALYSED_BYTES)
+    parsed = capture_text(path, data, size) if is_utf8 else _capture_by_reference(path, data, size)
+    if needs_full_text and not is_within_limit:
+        return _private_as_precaution(
+            parsed, "it seems to have a tag such as #private, and is too large to tell"
+        )
     return parsed
 
 
-def _may_be_tagged(file: IO[bytes]) -> bool:
+def _may_have_audience_tag(file: IO[bytes]) -> bool:
     """Look through a file of any size for a tag that names its readers, even in code."""
     file.seek(0)
     window = b""
-    while part := file.read(ANALYSED_TEXT_BYTES):
-        window = window[-TAG_BYTES:] + part
+    while chunk := file.read(MAX_ANALYSED_BYTES):
+        window = window[-TAG_BYTES:] + chunk
         if (
             b"#" in window
-            and readers_of((), raw_hashtags(window.replace(b"\0", b"").decode("utf-8", "replace"))).audience
+            and determine_audience(
+                (), raw_hashtags(window.replace(b"\0", b"").decode("utf-8", "replace"))
+            ).audience
         ):
             return True
     return False
 
 
-def _doubted(parsed: ParsedContent, why: str) -> ParsedContent:
-    return narrowed(parsed, readers_of((), unread=why))
+def _private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedContent:
+    return with_readers(parsed, determine_audience((), parse_error=reason))
 
 
-def _capture_address(path: Path, address: str) -> ParsedContent:
+def _capture_bookmark(path: Path, address: str) -> ParsedContent:
     return ParsedContent(
         kind=ItemKind.BOOKMARK,
-        title=stem_of(path),
+        title=file_stem(path),
         media_type="text/markdown",
         text="",
         excerpt="\n" + address,
-        name=file_name(path),
+        name=utf8_file_name(path),
         url=address,
     )
 
 
 def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
     """Parse a UTF-8 text file into the content of an item."""
-    in_place = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` may be only the beginning.
-    begin = data[:ANALYSED_TEXT_BYTES]
+    is_large = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` may be only the beginning.
+    head = data[:MAX_ANALYSED_BYTES]
     try:
-        text = begin.decode("utf-8-sig", errors="ignore" if len(begin) < size else "strict")
+        text = head.decode("utf-8-sig", errors="ignore" if len(head) < size else "strict")
     except UnicodeDecodeError:
         text = "\0"
     if "\0" in text or "\x1b$" in text:
         # The head was text and the rest is not: another encoding, or bytes after all.
-        return _in_place(path, data, size, PLAIN_BYTES) if in_place else _capture_bytes(path, data)
-    whole = text if len(begin) == len(data) else data.decode("utf-8-sig", errors="ignore")
-    parsed = _parse_text(path, whole)
-    if in_place:
+        return (
+            _capture_by_reference(path, data, size, OCTET_STREAM) if is_large else _capture_bytes(path, data)
+        )
+    full_text = text if len(head) == len(data) else data.decode("utf-8-sig", errors="ignore")
+    parsed = _parse_text(path, full_text)
+    if is_large:
         # The payload is the file with its front matter.
         body = parsed.text if parsed.excerpt is None else parsed.excerpt
-        if body and len(whole) > len(text):
+        if body and len(full_text) > len(text):
             # An import keeps the text in memory. A comment may end behind the part that stays.
             body = without_comments(body, parsed.media_type)[: len(text)]
         return replace(parsed, text=text, excerpt=body, data=None, path=path, size=size)
@@ -174,46 +186,54 @@ def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
 
 
 def _parse_text(path: Path, text: str) -> ParsedContent:
-    name = file_name(path)
+    name = utf8_file_name(path)
     if "\r" in text and "\n" not in text:
         # Macs ended lines so until 2001.
         text = text.replace("\r", "\n")
-    match text_type(name):
+    match text_media_type(name):
         case "text/markdown":
-            parsed = capture_markdown(text, fallback_title=title_of(path), name=name, is_typed=False)
+            parsed = capture_markdown(
+                text, fallback_title=title_from_file_name(path), name=name, is_typed=False
+            )
         case "text/plain":
-            parsed = capture_plain(text, name=name, stem=title_of(path))
+            parsed = capture_plain(text, name=name, stem=title_from_file_name(path))
         case "text/html":
             return capture_html(text, name=name)
         case kind:
             return capture_data(text, kind, name=name)
-    if parsed.dated is None and (dated := date_in_name(stem_of(path))) is not None:
+    if parsed.dated is None and (dated := date_in_name(file_stem(path))) is not None:
         # An export names files by their titles, and states a date if there is one.
         return parsed if read_front_matter(text).is_exported else replace(parsed, dated=dated)
     return parsed
 
 
-def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> ParsedContent:
-    name = file_name(path)
+def _capture_by_reference(
+    path: Path, head: bytes, size: int, content_type: str | None = None
+) -> ParsedContent:
+    name = utf8_file_name(path)
     parsed = ParsedContent(
         kind=ItemKind.FILE,
         title=name,
-        media_type=kind or media_type(head[:HEAD_BYTES], name, whole=len(head) >= size),
+        media_type=content_type or detect_media_type(head[:HEAD_BYTES], name, is_complete=len(head) >= size),
         path=path,
         size=size,
         name=name,
     )
-    decoded = _decoded(head[:HEAD_BYTES])
+    decoded = _decode_non_utf8(head[:HEAD_BYTES])
     if decoded is None:
-        return _hidden(parsed, head)
+        return _restrict_undecodable(parsed, head)
     # Its payload is the file as it is, and no text in UTF-8; its beginning says what it is. What it shows is
     # for its readers alone, so its links count.
-    whole = found[0] if (found := _decoded(head)) else head.decode("utf-8", "replace")
-    said = _parse_text(path, whole)
-    if b"\0" in head and comment_spans(whole, said.media_type):
-        said = _doubted(said, "its hidden comments cannot be taken out in this encoding")
+    full_text = (
+        fully_decoded[0] if (fully_decoded := _decode_non_utf8(head)) else head.decode("utf-8", "replace")
+    )
+    parsed_text = _parse_text(path, full_text)
+    if b"\0" in head and comment_spans(full_text, parsed_text.media_type):
+        parsed_text = _private_as_precaution(
+            parsed_text, "its hidden comments cannot be taken out in this encoding"
+        )
     return replace(
-        said,
+        parsed_text,
         kind=parsed.kind,
         media_type=parsed.media_type,
         text=None,
@@ -221,50 +241,50 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Pa
         data=None,
         path=path,
         size=size,
-        links=links_of(whole),
-        warnings=(*said.warnings, _NOT_SEARCHED),
+        links=links_of(full_text),
+        warnings=(*parsed_text.warnings, _NOT_SEARCHED_WARNING),
     )
 
 
 def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     """Parse a file that is binary or uses an encoding other than UTF-8."""
-    decoded = _decoded(data)
+    decoded = _decode_non_utf8(data)
     if decoded is not None:
-        text, note = decoded
+        text, warning = decoded
         parsed = _parse_text(path, text)
-        return replace(parsed, warnings=(*parsed.warnings, note)) if note else parsed
-    name = file_name(path)
+        return replace(parsed, warnings=(*parsed.warnings, warning)) if warning else parsed
+    name = utf8_file_name(path)
     parsed = ParsedContent(
         kind=ItemKind.FILE,
         title=name,
-        media_type=media_type(data[:HEAD_BYTES], name, whole=len(data) <= HEAD_BYTES),
+        media_type=detect_media_type(data[:HEAD_BYTES], name, is_complete=len(data) <= HEAD_BYTES),
         data=data,
         size=len(data),
         name=name,
     )
     if may_be_text(data[:HEAD_BYTES]):
-        parsed = replace(parsed, warnings=(_NOT_SEARCHED,))
-    return _hidden(parsed, data)
+        parsed = replace(parsed, warnings=(_NOT_SEARCHED_WARNING,))
+    return _restrict_undecodable(parsed, data)
 
 
-def _decoded(data: bytes) -> tuple[str, str] | None:
-    return None if has_signature(data) else decode_non_utf8(data)
+def _decode_non_utf8(data: bytes) -> tuple[str, str] | None:
+    return None if has_ascii_format_signature(data) else decode_non_utf8(data)
 
 
-def _hidden(parsed: ParsedContent, data: bytes) -> ParsedContent:
+def _restrict_undecodable(parsed: ParsedContent, data: bytes) -> ParsedContent:
     """Mark an undecodable file as private if its bytes seem to have front matter that names an audience."""
-    rough = rough_text(data[:_ROUGH_BYTES])
-    if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
+    approximate_text = decode_roughly(data[:_FRONT_MATTER_PROBE_BYTES])
+    if approximate_text.lstrip()[:1] not in ("-", "+", "{") and "audience" not in approximate_text.lower():
         return parsed
-    front = read_front_matter(rough)
-    readers = readers_of(front.entries, unread=front.unread)
+    front_matter = read_front_matter(approximate_text)
+    readers = determine_audience(front_matter.entries, parse_error=front_matter.audience_error)
     if readers.audience is None:
         return parsed
-    unread = "its front matter may name an audience, but the file is not readable text"
-    return _doubted(parsed, unread)
+    reason = "its front matter may name an audience, but the file is not readable text"
+    return _private_as_precaution(parsed, reason)
 
 
-def file_name(path: Path) -> str:
+def utf8_file_name(path: Path) -> str:
     """Return a path's file name as valid UTF-8, with invalid bytes replaced."""
     name = path.name
     if name.isascii() and "\0" not in name:
@@ -272,8 +292,8 @@ def file_name(path: Path) -> str:
     return os.fsencode(name).decode("utf-8", errors="replace").replace("\0", "�")
 
 
-def stem_of(path: Path) -> str:
-    return stem_of_name(file_name(path))
+def file_stem(path: Path) -> str:
+    return stem_of_name(utf8_file_name(path))
 
 
 def stem_of_name(name: str) -> str:
@@ -281,28 +301,32 @@ def stem_of_name(name: str) -> str:
     return stem if stem and suffix else name
 
 
-def title_of(path: Path) -> str:
+def title_from_file_name(path: Path) -> str:
     """Make a note's title from its file name."""
-    whole = stem_of(path)
-    stem = _NOTION_ID.sub("", whole)
+    full_stem = file_stem(path)
+    stem = _NOTION_ID.sub("", full_stem)
     # Logseq percent-encodes some characters in file names, and writes "/" as "___".
-    if "%" in stem and (plain := unquote(stem, errors="replace")).isprintable() and "\ufffd" not in plain:
-        stem = plain
-    return stem.replace("___", "/") or whole
+    if (
+        "%" in stem
+        and (unquoted := unquote(stem, errors="replace")).isprintable()
+        and "\ufffd" not in unquoted
+    ):
+        stem = unquoted
+    return stem.replace("___", "/") or full_stem
 
 
-def shown(path: Path) -> str:
+def format_path(path: Path) -> str:
     """Format a path for a message, replacing bytes that are not UTF-8."""
     return os.fsencode(path).decode("utf-8", errors="replace")
 
 
-def address_in(name: str, data: bytes) -> str | None:
+def extract_shortcut_url(name: str, data: bytes) -> str | None:
     """Extract the web address from a `.url` or `.webloc` shortcut. Return None for other files."""
     match suffix_of(name):
         case ".url":
-            address = _in_shortcut(data)
+            address = _url_from_windows_shortcut(data)
         case ".webloc":
-            address = _in_location(data)
+            address = _url_from_webloc(data)
         case _:
             return None
     if not address.lower().startswith(("http://", "https://")) or not address.isprintable():
@@ -310,7 +334,7 @@ def address_in(name: str, data: bytes) -> str | None:
     return address if len(address.encode("utf-8", "replace")) <= URL_BYTES else None
 
 
-def _in_shortcut(data: bytes) -> str:
+def _url_from_windows_shortcut(data: bytes) -> str:
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError:
@@ -321,16 +345,16 @@ def _in_shortcut(data: bytes) -> str:
         parser.read_string(text)
     except configparser.Error:
         return ""
-    return parser.get(_SECTION, _KEY, fallback="").strip()
+    return parser.get(_SHORTCUT_SECTION, _SHORTCUT_URL_KEY, fallback="").strip()
 
 
-def _in_location(data: bytes) -> str:
+def _url_from_webloc(data: bytes) -> str:
     try:
         # It takes no XML that declares entities.
-        found = plistlib.loads(data)
+        plist = plistlib.loads(data)
     except Exception:
         # The file is anybody's, and it is told nowhere what the parser raises: ExpatError, KeyError,
         # IndexError, LookupError for an encoding that nobody knows, and more. Then it is a file as any other.
         return ""
-    address = found.get(_KEY) if isinstance(found, dict) else None
+    address = plist.get(_SHORTCUT_URL_KEY) if isinstance(plist, dict) else None
     return address.strip() if isinstance(address, str) else ""

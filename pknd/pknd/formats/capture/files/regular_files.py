@@ -12,10 +12,10 @@ from typing import BinaryIO
 from pkn_system import system
 from pknd.formats.capture.parsed_content import CaptureError
 
-_NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
+_DATABASE_FILE_NAMES = frozenset({"pkn.db", "pkn.db-wal", "pkn.db-shm"})
 
 
-class NotRegular(OSError):
+class NotRegularFile(OSError):
     """Error for a path that is a folder, a pipe or a device."""
 
 
@@ -23,23 +23,25 @@ def open_regular(path: Path | str) -> BinaryIO:
     """Open a file for reading, and refuse anything but a regular file. A plain `open` would block on a pipe.
 
     Raises:
-        OSError: it cannot be opened, or is `NotRegular`.
+        OSError: it cannot be opened, or is `NotRegularFile`.
     """
     descriptor = system.open_descriptor(path)
     mode = os.fstat(descriptor).st_mode
     if not stat.S_ISREG(mode):
         os.close(descriptor)
-        raise NotRegular(errno.EINVAL, "Is a directory" if stat.S_ISDIR(mode) else "Not a regular file", path)
+        raise NotRegularFile(
+            errno.EINVAL, "Is a directory" if stat.S_ISDIR(mode) else "Not a regular file", path
+        )
     # With a stated size Python does not ask whether the file is a terminal.
     return os.fdopen(descriptor, "rb", io.DEFAULT_BUFFER_SIZE)
 
 
 def refuse_database(path: Path) -> None:
     """Raise CaptureError for a database of pkn or a symbolic link to one, without opening it."""
-    real = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114 - this one never raises
-    if real.name.lower() in _NAMES and real.with_name("keys").is_dir():
+    real_path = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114 - this one never raises
+    if real_path.name.lower() in _DATABASE_FILE_NAMES and real_path.with_name("keys").is_dir():
         raise CaptureError(
             "unreadable",
-            f"{real.name} is the database of pkn",
+            f"{real_path.name} is the database of pkn",
             "make a backup or an export to get a copy of it",
         )

@@ -7,15 +7,15 @@ import os
 from pathlib import Path
 
 from pkn_system import system
-from pknd.formats.capture.files.clutter import placeholders_of
-from pknd.formats.capture.files.regular_files import NotRegular
+from pknd.formats.capture.files.clutter import cloud_placeholder_names
+from pknd.formats.capture.files.regular_files import NotRegularFile
 from pknd.formats.capture.parsed_content import CaptureError
 
 UNREADABLE = "unreadable"
-_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
+_MISSING_FILE_ERRNOS = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
-class unless_absent:  # noqa: N801 - as `suppress`
+class suppress_missing:  # noqa: N801 - as `suppress`
     """Skip the rest of a block if there is no such file. Any other OSError is raised, and names the file."""
 
     def __init__(self, path: Path | str) -> None:
@@ -28,12 +28,12 @@ class unless_absent:  # noqa: N801 - as `suppress`
         if not isinstance(error, OSError):
             return False
         error.filename = error.filename or self._path
-        return error.errno in _ABSENT or isinstance(error, NotRegular)
+        return error.errno in _MISSING_FILE_ERRNOS or isinstance(error, NotRegularFile)
 
 
-def is_there(path: Path | str) -> bool:
+def file_exists(path: Path | str) -> bool:
     """Tell whether a file exists. Raises OSError if the system cannot tell."""
-    with unless_absent(path):
+    with suppress_missing(path):
         return bool(os.lstat(path))
     return False
 
@@ -42,11 +42,13 @@ def check_downloaded(path: Path | str) -> None:
     """Raise OSError if only a cloud folder's placeholder stands for a file."""
     name = os.path.split(path)[1]
     folder = str(path).removesuffix(name)
-    if any(os.access(folder + other, os.F_OK) for other in placeholders_of(name)) and not is_there(path):
+    if any(
+        os.access(folder + placeholder, os.F_OK) for placeholder in cloud_placeholder_names(name)
+    ) and not file_exists(path):
         raise read_error(path, "it is only in the cloud")
 
 
-def is_foreign(error: OSError) -> bool:
+def is_other_users_file(error: OSError) -> bool:
     """Tell whether a read was denied because the file belongs to another account, such as a server's."""
     user = system.user_id()
     if isinstance(user, str):
@@ -62,7 +64,7 @@ def read_error(path: Path | str, reason: str) -> OSError:
     return OSError(errno.EIO, reason, path)
 
 
-def cause_of(error: Exception, path: Path) -> OSError | None:
+def find_read_error(error: Exception, path: Path) -> OSError | None:
     """Find the failed read behind an error with the file at `path`."""
     cause = error if isinstance(error, OSError) else error.__cause__
     if not isinstance(cause, OSError):
@@ -71,10 +73,12 @@ def cause_of(error: Exception, path: Path) -> OSError | None:
     return cause
 
 
-def unreadable(path: Path, error: OSError) -> CaptureError:
+def unreadable_error(path: Path, error: OSError) -> CaptureError:
     """Explain that a file cannot be read, or waits for the one that `error` names."""
-    name, cause = (os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path))
-    problem = f"{cause} cannot be read: {error.strerror}"
-    if Path(cause) == Path(name):
+    name, failed_name = (
+        os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path)
+    )
+    problem = f"{failed_name} cannot be read: {error.strerror}"
+    if Path(failed_name) == Path(name):
         return CaptureError(UNREADABLE, problem, "check its permissions")
     return CaptureError(UNREADABLE, f"{name} waits, because {problem}", "that may restrict its readers")

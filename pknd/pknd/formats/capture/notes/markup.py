@@ -6,21 +6,21 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from pknd.formats.capture.fields.audience import names_readers
+from pknd.formats.capture.fields.audience import affects_audience
 from pknd.formats.capture.fields.front_matter import FrontMatter
-from pknd.formats.capture.fields.parsing import Field, folded
+from pknd.formats.capture.fields.parsing import Field, normalise_key
 from pknd.formats.capture.syntax.headings import plain_title
 
 # Fields stand in the first lines.
-_HEAD_CHARS = 16 * 1024
-_BLANK = re.compile(r"[ \t\r]*(?:\n|\Z)")
+_MAX_HEADER_CHARS = 16 * 1024
+_BLANK_LINE = re.compile(r"[ \t\r]*(?:\n|\Z)")
 
 _ORG_FIELD = re.compile(r"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*([^\n]*?)[ \t\r]*(?:\n|\Z)")
 # Org-roam's users list the notes that one belongs to.
-_ORG_LISTED = re.compile(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
+_ORG_TAG_LIST = re.compile(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
 _ORG_COMMENT = re.compile(r"[ \t]*#(?: [^\n]*)?(?:\n|\Z)")
 _ORG_HEADING = re.compile(r"^\*[ \t]+([^\n]*)", re.MULTILINE)
-_ORG_STATE = re.compile(
+_ORG_HEADING_EXTRAS = re.compile(
     r"^(?:TODO|NEXT|DONE|WAITING|CANCELLED)\s+|\[#[A-Z]\]\s*|\s+(?P<tags>:[\w@#%:]+:)\s*$"
 )
 _ORG_LINK = re.compile(r"\[\[[^\]]*\]\[([^\]]*)\]\]")
@@ -45,85 +45,91 @@ _RST_TITLE = re.compile(
 _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
-def read_markup(syntax: str, front: FrontMatter) -> tuple[FrontMatter, str]:
+def parse_markup_header(syntax: str, front_matter: FrontMatter) -> tuple[FrontMatter, str]:
     """Parse the header of an Org, AsciiDoc or reST text. Return all the text's fields and its title."""
-    read = _READERS.get(syntax)
-    if read is None:
-        return front, ""
-    entries, begin, title = read(front.body[:_HEAD_CHARS])
-    return replace(front, entries=[*front.entries, *entries], begin=max(begin, front.begin)), title
+    parse_header = _HEADER_PARSERS.get(syntax)
+    if parse_header is None:
+        return front_matter, ""
+    entries, header_end, title = parse_header(front_matter.body[:_MAX_HEADER_CHARS])
+    return replace(
+        front_matter,
+        entries=[*front_matter.entries, *entries],
+        content_start=max(header_end, front_matter.content_start),
+    ), title
 
 
-def _org(text: str) -> tuple[list[Field], int, str]:
+def _parse_org_header(text: str) -> tuple[list[Field], int, str]:
     entries: list[Field] = []
-    at = 0
-    while at < len(text):
-        if match := _ORG_FIELD.match(text, at):
+    offset = 0
+    while offset < len(text):
+        if match := _ORG_FIELD.match(text, offset):
             if match[3]:
-                entries.append(Field(folded(match[1] or match[2]), match[3], _line(text, at)))
-        elif match := _ORG_LISTED.match(text, at):
-            entries.append(Field(match[1], _ORG_LINK.sub(r"[[\1]]", match[2]), _line(text, at)))
-        elif not (match := _BLANK.match(text, at) or _ORG_COMMENT.match(text, at)):
+                entries.append(
+                    Field(normalise_key(match[1] or match[2]), match[3], _line_number_at(text, offset))
+                )
+        elif match := _ORG_TAG_LIST.match(text, offset):
+            entries.append(Field(match[1], _ORG_LINK.sub(r"[[\1]]", match[2]), _line_number_at(text, offset)))
+        elif not (match := _BLANK_LINE.match(text, offset) or _ORG_COMMENT.match(text, offset)):
             break
-        at = match.end()
+        offset = match.end()
     headings = list(_ORG_HEADING.finditer(text))
     # With a second one they are sections.
-    if len(headings) != 1 or headings[0].start() != at:
-        return entries, at, ""
+    if len(headings) != 1 or headings[0].start() != offset:
+        return entries, offset, ""
     title = headings[0][1].strip()
     if tags := re.search(r"\s+(:[\w@#%:]+:)$", title):
-        entries.append(Field("filetags", tags[1], _line(text, at)))
-    return entries, at, plain_title(_ORG_LINK.sub(r"\1", _ORG_STATE.sub("", title)))
+        entries.append(Field("filetags", tags[1], _line_number_at(text, offset)))
+    return entries, offset, plain_title(_ORG_LINK.sub(r"\1", _ORG_HEADING_EXTRAS.sub("", title)))
 
 
-def _adoc(text: str) -> tuple[list[Field], int, str]:
+def _parse_asciidoc_header(text: str) -> tuple[list[Field], int, str]:
     entries: list[Field] = []
-    at, title = 0, ""
-    while at < len(text):
-        if match := _ADOC_FIELD.match(text, at):
-            name = folded(match[2])
+    offset, title = 0, ""
+    while offset < len(text):
+        if match := _ADOC_FIELD.match(text, offset):
+            name = normalise_key(match[2])
             # An attribute without a value is switched on.
-            value = match[4] or ("true" if names_readers(name) else "")
+            value = match[4] or ("true" if affects_audience(name) else "")
             if not match[1] and not match[3]:
-                entries.append(Field(name, value, _line(text, at)))
-        elif match := _ADOC_COMMENT.match(text, at):
+                entries.append(Field(name, value, _line_number_at(text, offset)))
+        elif match := _ADOC_COMMENT.match(text, offset):
             pass
-        elif not title and (match := _ADOC_TITLE.match(text, at) or _RST_TITLE.match(text, at)):
+        elif not title and (match := _ADOC_TITLE.match(text, offset) or _RST_TITLE.match(text, offset)):
             title = match.groupdict().get("title") or match[1]
-        elif title and (match := _ADOC_REVISION.match(text, at)):
-            entries.append(Field("revdate", match[1], _line(text, at)))
-        elif title and (match := _ADOC_AUTHOR.match(text, at)):
+        elif title and (match := _ADOC_REVISION.match(text, offset)):
+            entries.append(Field("revdate", match[1], _line_number_at(text, offset)))
+        elif title and (match := _ADOC_AUTHOR.match(text, offset)):
             pass
-        elif match := _BLANK.match(text, at):
+        elif match := _BLANK_LINE.match(text, offset):
             if title:
                 break
         else:
             break
-        at = match.end() if match else len(text)
-    return entries, at, plain_title(title)
+        offset = match.end() if match else len(text)
+    return entries, offset, plain_title(title)
 
 
-def _rst(text: str) -> tuple[list[Field], int, str]:
+def _parse_rst_header(text: str) -> tuple[list[Field], int, str]:
     entries: list[Field] = []
-    at, title = 0, ""
-    while at < len(text):
-        if (match := _RST_FIELD.match(text, at)) or (match := _RST_COMMENT.match(text, at)):
+    offset, title = 0, ""
+    while offset < len(text):
+        if (match := _RST_FIELD.match(text, offset)) or (match := _RST_COMMENT.match(text, offset)):
             if match[1] and match[2]:
-                entries.append(Field(folded(match[1]), match[2], _line(text, at)))
-        elif not title and (match := _RST_TITLE.match(text, at)):
+                entries.append(Field(normalise_key(match[1]), match[2], _line_number_at(text, offset)))
+        elif not title and (match := _RST_TITLE.match(text, offset)):
             title = match["title"]
-        elif not (match := _BLANK.match(text, at)):
+        elif not (match := _BLANK_LINE.match(text, offset)):
             break
-        at = match.end()
-    return entries, at, plain_title(_RST_ROLE.sub(r"\1", title))
+        offset = match.end()
+    return entries, offset, plain_title(_RST_ROLE.sub(r"\1", title))
 
 
-def _line(text: str, at: int) -> int:
-    return text.count("\n", 0, at) + 1
+def _line_number_at(text: str, offset: int) -> int:
+    return text.count("\n", 0, offset) + 1
 
 
-_READERS: Mapping[str, Callable[[str], tuple[list[Field], int, str]]] = {
-    "org": _org,
-    "asciidoc": _adoc,
-    "rst": _rst,
+_HEADER_PARSERS: Mapping[str, Callable[[str], tuple[list[Field], int, str]]] = {
+    "org": _parse_org_header,
+    "asciidoc": _parse_asciidoc_header,
+    "rst": _parse_rst_header,
 }

@@ -12,31 +12,31 @@ from dataclasses import replace
 
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
-from pknd.formats.capture.fields.audience import Readers, readers_of
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.fields.audience import StatedAudience, determine_audience
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.fields.front_matter import FrontMatter
-from pknd.formats.capture.fields.language import language_named
-from pknd.formats.capture.fields.parsing import Field, flat, joined
-from pknd.formats.capture.notes.stated_tags import cleaned, tags_in
+from pknd.formats.capture.fields.language import parse_language
+from pknd.formats.capture.fields.parsing import Field, flatten_strings, strip_separators
+from pknd.formats.capture.notes.stated_tags import tags_in_field, validate_tags
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
 
-_TITLES = ("title", "doctitle")
+_TITLE_FIELDS = ("title", "doctitle")
 # The first that can be read counts. `published` may be a date or a switch.
-_DATES = (
+_DATE_FIELDS = (
     *("dated", "date", "created", "createdat", "createdtime", "creationdate", "datecreated", "createddate"),
     *("publishdate", "publishedat", "published", "pubdate", "hugodate", "hugopublishdate", "revdate"),
 )
-_SURELY_DATES = frozenset({"dated", "date", "created"})
-_ALIASES = ("aliases", "alias", "roamaliases", "roamalias")
-_LANGUAGES = ("lang", "language", "locale")
+_STRICT_DATE_FIELDS = frozenset({"dated", "date", "created"})
+_ALIAS_FIELDS = ("aliases", "alias", "roamaliases", "roamalias")
+_LANGUAGE_FIELDS = ("lang", "language", "locale")
 _COMMAS = re.compile("[,;，、；]")
-_ONCE = frozenset({*_TITLES, "dated", "date", "lang", "kind", "url"})
-_SHOWN_CHARS = 40
+_SINGLE_VALUE_FIELDS = frozenset({*_TITLE_FIELDS, "dated", "date", "lang", "kind", "url"})
+_MAX_QUOTED_CHARS = 40
 
 
 @value_class
-class Stated:
+class StatedMetadata:
     """Title, tags, date, audience and other metadata that a text states in its front matter and hashtags."""
 
     title: str | None
@@ -46,11 +46,11 @@ class Stated:
     dated: int | None
     url: str | None
     aliases: tuple[str, ...]
-    readers: Readers
+    readers: StatedAudience
     warnings: tuple[str, ...]
 
 
-_NOTHING = Stated(
+_NO_METADATA = StatedMetadata(
     title=None,
     kind=ItemKind.NOTE,
     tags=(),
@@ -58,126 +58,140 @@ _NOTHING = Stated(
     dated=None,
     url=None,
     aliases=(),
-    readers=Readers(),
+    readers=StatedAudience(),
     warnings=(),
 )
 """Shared result for the many texts that have neither fields nor tags."""
 
 
-def stated(front: FrontMatter, tags_in_text: Sequence[str] = (), possible_tags: Sequence[str] = ()) -> Stated:
+def extract_metadata(
+    front_matter: FrontMatter, tags_in_text: Sequence[str] = (), possible_tags: Sequence[str] = ()
+) -> StatedMetadata:
     """Extract title, tags, date, audience and other metadata from a text's front matter and hashtags.
 
     `possible_tags` only count for the audience.
     """
-    entries = front.entries
-    if not (entries or tags_in_text or possible_tags or front.unread or front.unclosed or front.broken):
-        return _NOTHING
-    named: dict[str, list[Field]] = {}
+    entries = front_matter.entries
+    if not (
+        entries
+        or tags_in_text
+        or possible_tags
+        or front_matter.audience_error
+        or front_matter.unclosed_line
+        or front_matter.invalid_lines
+    ):
+        return _NO_METADATA
+    fields_by_name: dict[str, list[Field]] = {}
     for entry in entries:
-        named.setdefault(joined(entry.name), []).append(entry)
-    warnings = [*_broken(front, named), *_twice(named)]
-    tags, no_tags = cleaned(
-        [*(tag for entry in entries for tag in tags_in(entry.name, entry.value)), *tags_in_text]
+        fields_by_name.setdefault(strip_separators(entry.name), []).append(entry)
+    warnings = [*_syntax_warnings(front_matter, fields_by_name), *_duplicate_warnings(fields_by_name)]
+    tags, tag_errors = validate_tags(
+        [*(tag for entry in entries for tag in tags_in_field(entry.name, entry.value)), *tags_in_text]
     )
-    warnings += (f"a tag was left out: {problem}" for problem in no_tags)
-    readers = readers_of(entries, (*tags, *possible_tags), unread=front.unread)
-    url = _url(named)
-    return Stated(
-        title=_title(named),
-        kind=_kind(named, url),
+    warnings += (f"a tag was left out: {problem}" for problem in tag_errors)
+    readers = determine_audience(entries, (*tags, *possible_tags), parse_error=front_matter.audience_error)
+    url = _extract_url(fields_by_name)
+    return StatedMetadata(
+        title=_extract_title(fields_by_name),
+        kind=_extract_kind(fields_by_name, url),
         tags=tags,
-        lang=_lang(named, warnings),
-        dated=_date(named, warnings),
+        lang=_extract_language(fields_by_name, warnings),
+        dated=_extract_date(fields_by_name, warnings),
         url=url,
-        aliases=_aliases(named),
+        aliases=_extract_aliases(fields_by_name),
         readers=readers,
         warnings=tuple(warnings),
     )
 
 
-def _texts(named: dict[str, list[Field]], names: Iterable[str]) -> Iterator[tuple[Field, str]]:
+def _field_strings(
+    fields_by_name: dict[str, list[Field]], names: Iterable[str]
+) -> Iterator[tuple[Field, str]]:
     """Yield (field, value) for each string in the front matter fields called `names`, in that order."""
     for name in names:
-        for entry in named.get(name, ()):
-            for text in flat(entry.value):
+        for entry in fields_by_name.get(name, ()):
+            for text in flatten_strings(entry.value):
                 if text := " ".join(text.split()):
                     yield entry, text
 
 
-def _title(named: dict[str, list[Field]]) -> str | None:
-    for name in _TITLES:
-        for entry in named.get(name, ()):
-            title = " ".join(" ".join(flat(entry.value)).split())
-            if isinstance(entry.value, list) and all(isinstance(one, str) for one in entry.value):
+def _extract_title(fields_by_name: dict[str, list[Field]]) -> str | None:
+    for name in _TITLE_FIELDS:
+        for entry in fields_by_name.get(name, ()):
+            title = " ".join(" ".join(flatten_strings(entry.value)).split())
+            if isinstance(entry.value, list) and all(isinstance(part, str) for part in entry.value):
                 # To YAML a title in brackets is a list.
-                title = f"[{', '.join(flat(entry.value))}]"
+                title = f"[{', '.join(flatten_strings(entry.value))}]"
             if title and not is_placeholder(title):
                 return title
     return None
 
 
-def _url(named: dict[str, list[Field]]) -> str | None:
-    for _, text in _texts(named, ("url",)):
+def _extract_url(fields_by_name: dict[str, list[Field]]) -> str | None:
+    for _, text in _field_strings(fields_by_name, ("url",)):
         if text.lower().startswith(("http://", "https://")) and text.isprintable() and " " not in text:
             return text if len(text.encode()) <= URL_BYTES else None
     return None
 
 
-def _kind(named: dict[str, list[Field]], url: str | None) -> ItemKind:
-    for _, text in _texts(named, ("kind",)):
+def _extract_kind(fields_by_name: dict[str, list[Field]], url: str | None) -> ItemKind:
+    for _, text in _field_strings(fields_by_name, ("kind",)):
         if text.lower() in frozenset(ItemKind):
             return ItemKind(text.lower())
     return ItemKind.NOTE if url is None else ItemKind.BOOKMARK
 
 
-def _lang(named: dict[str, list[Field]], warnings: list[str]) -> str | None:
-    for entry, text in _texts(named, _LANGUAGES):
-        if (tag := language_named(text)) is not None:
+def _extract_language(fields_by_name: dict[str, list[Field]], warnings: list[str]) -> str | None:
+    for entry, text in _field_strings(fields_by_name, _LANGUAGE_FIELDS):
+        if (tag := parse_language(text)) is not None:
             return tag
         if not is_placeholder(text):
             warnings.append(
-                f'line {entry.line}: "{text[:_SHOWN_CHARS]}" is not a language; write a tag such as en'
+                f'line {entry.line}: "{text[:_MAX_QUOTED_CHARS]}" is not a language; write a tag such as en'
             )
     return None
 
 
-def _date(named: dict[str, list[Field]], warnings: list[str]) -> int | None:
-    unread = []
-    for entry, text in _texts(named, _DATES):
-        if (moment := moment_of(text)) is not None:
+def _extract_date(fields_by_name: dict[str, list[Field]], warnings: list[str]) -> int | None:
+    date_warnings = []
+    for entry, text in _field_strings(fields_by_name, _DATE_FIELDS):
+        if (moment := parse_date(text)) is not None:
             return moment
-        if entry.name in _SURELY_DATES and not is_placeholder(text):
-            unread.append(
-                f'line {entry.line}: "{text[:_SHOWN_CHARS]}" is not a clear date; write it as 2024-03-05'
+        if entry.name in _STRICT_DATE_FIELDS and not is_placeholder(text):
+            date_warnings.append(
+                f'line {entry.line}: "{text[:_MAX_QUOTED_CHARS]}" is not a clear date; write it as 2024-03-05'
             )
-    warnings += unread[:1]
+    warnings += date_warnings[:1]
     return None
 
 
-def _aliases(named: dict[str, list[Field]]) -> tuple[str, ...]:
-    found = {
+def _extract_aliases(fields_by_name: dict[str, list[Field]]) -> tuple[str, ...]:
+    aliases = {
         alias.strip(" \"'[]"): None
-        for _, text in _texts(named, _ALIASES)
+        for _, text in _field_strings(fields_by_name, _ALIAS_FIELDS)
         for alias in _COMMAS.split(text)
         # Hugo's aliases are former addresses of the web page.
         if not alias.startswith("/") and not is_placeholder(alias)
     }
-    return tuple(alias for alias in found if alias)
+    return tuple(alias for alias in aliases if alias)
 
 
-def _broken(front: FrontMatter, named: dict[str, list[Field]]) -> Iterator[str]:
+def _syntax_warnings(front_matter: FrontMatter, fields_by_name: dict[str, list[Field]]) -> Iterator[str]:
     """Yield warnings about invalid front matter, except for fields that pkn does not use."""
-    if front.unread:
+    if front_matter.audience_error:
         return
-    if front.unclosed:
-        yield f"line {front.unclosed}: the front matter does not end; put a line --- after its last field"
-    foreign = {
+    if front_matter.unclosed_line:
+        yield (
+            f"line {front_matter.unclosed_line}: the front matter does not end; put a line --- "
+            "after its last field"
+        )
+    unused_lines = {
         entry.line
-        for name, entries in named.items()
-        if name not in _ONCE and name != "tags"
+        for name, entries in fields_by_name.items()
+        if name not in _SINGLE_VALUE_FIELDS and name != "tags"
         for entry in entries
     }
-    lines = [str(line) for line in front.broken if line not in foreign]
+    lines = [str(line) for line in front_matter.invalid_lines if line not in unused_lines]
     if lines:
         yield (
             f"line{'s' if len(lines) > 1 else ''} {', '.join(lines[:8])}: not valid YAML, so read as written;"
@@ -185,28 +199,30 @@ def _broken(front: FrontMatter, named: dict[str, list[Field]]) -> Iterator[str]:
         )
 
 
-def _twice(named: dict[str, list[Field]]) -> Iterator[str]:
-    for name, entries in named.items():
-        if name in _ONCE and len({str(entry.value) for entry in entries if entry.value}) > 1:
+def _duplicate_warnings(fields_by_name: dict[str, list[Field]]) -> Iterator[str]:
+    for name, entries in fields_by_name.items():
+        if name in _SINGLE_VALUE_FIELDS and len({str(entry.value) for entry in entries if entry.value}) > 1:
             yield f"line {entries[1].line}: the text says {name} twice; the first counts"
 
 
-def with_stated(parsed: ParsedContent, said: Stated) -> ParsedContent:
-    """Return a copy of a parsed file with the tags, date, audience and so on of its front matter (`said`)."""
-    parsed = narrowed(parsed, said.readers)
+def with_metadata(parsed: ParsedContent, metadata: StatedMetadata) -> ParsedContent:
+    """Return a copy of a parsed file with the tags, date, audience and so on of its front matter
+    (`metadata`).
+    """
+    parsed = with_readers(parsed, metadata.readers)
     return replace(
         parsed,
-        tags=said.tags,
-        lang=said.lang,
-        dated=said.dated,
-        url=said.url,
-        stated_title=said.title,
-        aliases=said.aliases,
-        warnings=(*parsed.warnings, *said.warnings),
+        tags=metadata.tags,
+        lang=metadata.lang,
+        dated=metadata.dated,
+        url=metadata.url,
+        stated_title=metadata.title,
+        aliases=metadata.aliases,
+        warnings=(*parsed.warnings, *metadata.warnings),
     )
 
 
-def narrowed(parsed: ParsedContent, readers: Readers) -> ParsedContent:
+def with_readers(parsed: ParsedContent, readers: StatedAudience) -> ParsedContent:
     """Return a copy of a parsed file whose audience is set to `readers`."""
     warnings = (*parsed.warnings, readers.warning) if readers.warning else parsed.warnings
     return replace(

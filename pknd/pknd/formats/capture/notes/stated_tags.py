@@ -5,63 +5,66 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from pknd.formats.capture.fields.parsing import Value, flat, joined
+from pknd.formats.capture.fields.parsing import Value, flatten_strings, strip_separators
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.syntax.headings import is_placeholder
 
 # Readers look for a text by what it is filed under, and pkn has nothing but tags for that: the categories of
 # Jekyll and Hugo, and the keywords of papers, are tags here.
-_LISTS = frozenset(
+_TAG_LIST_FIELDS = frozenset(
     {"tags", "filetags", "roamtags", "keywords", "categories", "labels", "hugotags", "hugocategories"}
 )
 # A field of these names holds one tag, which may have several words.
-_ONE = frozenset({"tag", "keyword", "category", "label"})
-_LINKED = re.compile(r"#?\[\[([^\]]+)\]\]")
+_SINGLE_TAG_FIELDS = frozenset({"tag", "keyword", "category", "label"})
+_WIKI_LINK_TAG = re.compile(r"#?\[\[([^\]]+)\]\]")
 _COMMAS = re.compile(r"[,;，、；]")
-_ORG = re.compile(r":?[^\s:]+(?::[^\s:]+)*:")
+_ORG_TAGS = re.compile(r":?[^\s:]+(?::[^\s:]+)*:")
 
 
-def tags_in(name: str, value: Value) -> Iterator[str]:
+def tags_in_field(name: str, value: Value) -> Iterator[str]:
     """Yield the tags in a front matter field, if its `name` is one like `tags` or `categories`."""
-    name = joined(name).removeprefix("page")
-    if name not in _LISTS and name not in _ONE:
+    name = strip_separators(name).removeprefix("page")
+    if name not in _TAG_LIST_FIELDS and name not in _SINGLE_TAG_FIELDS:
         return
     if isinstance(value, str):
-        yield from parted(value, is_one=name in _ONE)
+        yield from split_tags(value, is_single=name in _SINGLE_TAG_FIELDS)
         return
-    for text in flat(value):
+    for text in flatten_strings(value):
         # A list parts its tags itself, yet some write `- a, b`.
-        yield from parted(text, is_one=True)
+        yield from split_tags(text, is_single=True)
 
 
-def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
-    """Split a string such as `a, b` or `#a #b` into tags. `a b` is two tags, or a single one if `is_one`."""
-    text = _LINKED.sub(lambda link: "-".join(link[1].split()), text).strip()
+def split_tags(text: str, *, is_single: bool = False) -> Iterator[str]:
+    """Split a string such as `a, b` or `#a #b` into tags.
+
+    `a b` is two tags, or a single one if `is_single`.
+    """
+    text = _WIKI_LINK_TAG.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")
     if _COMMAS.search(text):
         parts: Iterable[str] = _COMMAS.split(text)
-    elif _ORG.fullmatch(text):
+    elif _ORG_TAGS.fullmatch(text):
         parts = text.split(":")
     elif "#" in text:
         parts = re.split(r"(?:^|\s+)#", text)
     else:
-        parts = [text] if is_one else text.split()
+        parts = [text] if is_single else text.split()
     yield from (part for part in parts if part.strip("#\"' "))
 
 
-def cleaned(tags: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def validate_tags(tags: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Normalize a list of tags. Return the valid tags and an error message for each invalid one."""
-    found: dict[str, str] = {}
+    valid_tags: dict[str, str] = {}
     problems = []
     for tag in tags:
-        bare = tag.strip(" \t\"'")
-        if is_placeholder(bare):
+        unquoted = tag.strip(" \t\"'")
+        if is_placeholder(unquoted):
             continue
         try:
-            clean = clean_tag(bare)
+            normalised = clean_tag(unquoted)
         except BadTag as error:
             problems.append(error.message)
             continue
-        found.setdefault(clean.casefold(), clean)
-    return tuple(found.values()), tuple(problems)
+        valid_tags.setdefault(normalised.casefold(), normalised)
+    return tuple(valid_tags.values()), tuple(problems)

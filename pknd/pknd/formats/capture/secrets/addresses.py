@@ -8,21 +8,21 @@ from urllib.parse import urlsplit
 from pknd.base.places import Place, place_of_host
 
 IN_PRIVATE_NETWORK = "the address is in a private network"
-_PASSWORD = re.compile(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
-_NAMED = re.compile(
+_PASSWORD_PARAMETER = re.compile(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
+_TOKEN_PARAMETER = re.compile(
     r"(?:^|[?&;])(?:[\w.-]{0,32}(?:token|secret|key|signature|credential|session|sess(?:ion)?_?id)"
     r"|auth|sig|sid|jwt|code|otp|ticket|invite)=([^&;]{8,})",
     re.IGNORECASE,
 )
-_RUN = re.compile(r"[A-Za-z0-9_-]{20,}")
-_CHANGE = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
-_GRANTING = re.compile(
+_TOKEN_CANDIDATE = re.compile(r"[A-Za-z0-9_-]{20,}")
+_CHAR_CLASS_CHANGE = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
+_ACCESS_LINK_PATH = re.compile(
     r"/(?:s|share|invite|reset|token|private|confirm|verify|unsubscribe)[/-](?=[a-z-]*[A-Z0-9])"
     r"(?:[A-Za-z0-9]{15,}|[0-9a-f-]{36})"
 )
 
 
-def private_reason(url: str) -> str | None:
+def private_url_reason(url: str) -> str | None:
     """Return the reason to keep a URL private, or None for an ordinary URL."""
     try:
         parts = urlsplit(url)
@@ -33,18 +33,20 @@ def private_reason(url: str) -> str | None:
         return "the address has a user name or password in it"
     if place_of_host(parts.hostname or "") is not Place.INTERNET:
         return IN_PRIVATE_NETWORK
-    fields = f"{parts.path}?{parts.query}&{parts.fragment}"
+    searched_text = f"{parts.path}?{parts.query}&{parts.fragment}"
     if (
-        _PASSWORD.search(fields)
-        or any(not (value.isalpha() and value.islower()) for value in _NAMED.findall(fields))
-        or _GRANTING.search(parts.path)
-        or any(map(_is_random, _RUN.findall(f"{parts.path}#{parts.fragment}")))
+        _PASSWORD_PARAMETER.search(searched_text)
+        or any(not (value.isalpha() and value.islower()) for value in _TOKEN_PARAMETER.findall(searched_text))
+        or _ACCESS_LINK_PATH.search(parts.path)
+        or any(map(_looks_random, _TOKEN_CANDIDATE.findall(f"{parts.path}#{parts.fragment}")))
     ):
         return "the address seems to have an access token in it"
     return None
 
 
-def _is_random(run: str) -> bool:
+def _looks_random(candidate: str) -> bool:
     """Tell whether a string looks like a base64 key, rather than words or a hexadecimal id."""
-    capitals, small = sum(map(str.isupper, run)), sum(map(str.islower, run))
-    return min(capitals, small, len(_CHANGE.findall(run))) * 5 >= len(run) and any(map(str.isdigit, run))
+    upper_count, lower_count = sum(map(str.isupper, candidate)), sum(map(str.islower, candidate))
+    return min(upper_count, lower_count, len(_CHAR_CLASS_CHANGE.findall(candidate))) * 5 >= len(
+        candidate
+    ) and any(map(str.isdigit, candidate))

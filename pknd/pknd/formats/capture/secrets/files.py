@@ -8,56 +8,64 @@ from collections.abc import Set as AbstractSet
 
 from pkn_system import system
 from pknd.formats.capture.secrets.contents import (
-    BROWSER,
+    BROWSER_DATA,
+    CREDENTIALS,
     HEAD_BYTES,
-    KEY,
-    SETTINGS,
-    STORE,
+    MAX_SCANNED_BYTES,
+    PASSWORD_STORE,
+    PRIVATE_KEY,
     WALLET,
-    WHOLE_BYTES,
-    secret_content,
+    find_secret_in_content,
 )
 
-_NAMES = {
-    **dict.fromkeys(("id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "id_ecdsa_sk", "id_ed25519_sk"), KEY),
-    "secring.gpg": KEY,
-    **dict.fromkeys((".envrc", ".netrc", "_netrc", ".pgpass", "pgpass.conf", ".git-credentials"), SETTINGS),
-    **dict.fromkeys((".htpasswd", ".vault-token", ".authinfo", ".authinfo.gpg", ".mylogin.cnf"), SETTINGS),
-    **dict.fromkeys((".dockercfg", ".my.cnf", ".s3cfg", ".boto"), SETTINGS),
+_SECRET_FILE_NAMES = {
+    **dict.fromkeys(
+        ("id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "id_ecdsa_sk", "id_ed25519_sk"), PRIVATE_KEY
+    ),
+    "secring.gpg": PRIVATE_KEY,
+    **dict.fromkeys(
+        (".envrc", ".netrc", "_netrc", ".pgpass", "pgpass.conf", ".git-credentials"), CREDENTIALS
+    ),
+    **dict.fromkeys((".htpasswd", ".vault-token", ".authinfo", ".authinfo.gpg", ".mylogin.cnf"), CREDENTIALS),
+    **dict.fromkeys((".dockercfg", ".my.cnf", ".s3cfg", ".boto"), CREDENTIALS),
     "wallet.dat": WALLET,
-    **dict.fromkeys(("cookies.sqlite", "places.sqlite", "formhistory.sqlite", "signons.sqlite"), BROWSER),
-    **dict.fromkeys(("key3.db", "key4.db", "logins.json", "logins-backup.json"), BROWSER),
-    **dict.fromkeys(("login data", "login data for account", "cookies.binarycookies"), BROWSER),
+    **dict.fromkeys(
+        ("cookies.sqlite", "places.sqlite", "formhistory.sqlite", "signons.sqlite"), BROWSER_DATA
+    ),
+    **dict.fromkeys(("key3.db", "key4.db", "logins.json", "logins-backup.json"), BROWSER_DATA),
+    **dict.fromkeys(("login data", "login data for account", "cookies.binarycookies"), BROWSER_DATA),
 }
-_SUFFIXES = {
-    **dict.fromkeys(("ppk", "p12", "pfx", "jks", "keystore", "keytab"), KEY),
-    **dict.fromkeys(("kdb", "kdbx", "keyx", "psafe3", "1pif", "1pux", "enpassdb", "walletx"), STORE),
-    **dict.fromkeys(("keychain", "keychain-db"), STORE),
-    "env": SETTINGS,
+_SECRET_SUFFIXES = {
+    **dict.fromkeys(("ppk", "p12", "pfx", "jks", "keystore", "keytab"), PRIVATE_KEY),
+    **dict.fromkeys(("kdb", "kdbx", "keyx", "psafe3", "1pif", "1pux", "enpassdb", "walletx"), PASSWORD_STORE),
+    **dict.fromkeys(("keychain", "keychain-db"), PASSWORD_STORE),
+    "env": CREDENTIALS,
     "wallet": WALLET,
 }
-_TO_BE_FILLED_IN = (".example", ".sample", ".template", ".dist")
-_ETHEREUM = re.compile(r"utc--.+--[0-9a-f]{40}(?:\.json)?")
+_TEMPLATE_SUFFIXES = (".example", ".sample", ".template", ".dist")
+_ETHEREUM_KEYSTORE_NAME = re.compile(r"utc--.+--[0-9a-f]{40}(?:\.json)?")
 
-_FOLDERS = {
+_SECRET_FOLDERS = {
     **dict.fromkeys((".ssh", ".gnupg", "private-keys-v1.d"), "private keys"),
-    **dict.fromkeys((".aws", ".azure", ".kube", ".docker"), SETTINGS),
-    **dict.fromkeys((".password-store", ".keepass"), STORE),
-    **dict.fromkeys((".mozilla", ".thunderbird"), BROWSER),
+    **dict.fromkeys((".aws", ".azure", ".kube", ".docker"), CREDENTIALS),
+    **dict.fromkeys((".password-store", ".keepass"), PASSWORD_STORE),
+    **dict.fromkeys((".mozilla", ".thunderbird"), BROWSER_DATA),
     **dict.fromkeys((".bitcoin", ".ethereum", ".electrum", ".monero"), WALLET),
 }
-_ONEPASSWORD = (".agilekeychain", ".opvault")
+_ONEPASSWORD_SUFFIXES = (".agilekeychain", ".opvault")
 
 
-def secret_folder(name: str) -> str | None:
+def find_secret_by_folder_name(name: str) -> str | None:
     """Recognise a folder of secrets by its name, such as `.ssh`. Return the kind of secret."""
-    return _FOLDERS.get(name) or (STORE if name.lower().endswith(_ONEPASSWORD) else None)
+    return _SECRET_FOLDERS.get(name) or (
+        PASSWORD_STORE if name.lower().endswith(_ONEPASSWORD_SUFFIXES) else None
+    )
 
 
-def secret_by_entries(names: AbstractSet[str]) -> str | None:
+def find_secret_by_entries(names: AbstractSet[str]) -> str | None:
     """Recognise a folder of secrets by the file names in it. Return the kind of secret."""
     if ".gpg-id" in names:
-        return STORE
+        return PASSWORD_STORE
     if "key4.db" in names or "cookies.sqlite" in names or {"Login Data", "Preferences"} <= names:
         return "a browser's profile"
     if {"Local State", "Default"} <= names:
@@ -65,40 +73,42 @@ def secret_by_entries(names: AbstractSet[str]) -> str | None:
     return "the home of pkn, with its keys" if {"pkn.db", "keys"} <= names else None
 
 
-def _by_name(name: str) -> str | None:
+def _find_secret_by_name(name: str) -> str | None:
     """Return the kind of secret that a file's name implies, or None."""
-    low = name.lower()
-    if low in _NAMES:
-        return _NAMES[low]
-    if low.endswith(_TO_BE_FILLED_IN):
+    lower_name = name.lower()
+    if lower_name in _SECRET_FILE_NAMES:
+        return _SECRET_FILE_NAMES[lower_name]
+    if lower_name.endswith(_TEMPLATE_SUFFIXES):
         return None
-    if low.startswith(".env."):
-        return SETTINGS
-    _, dot, suffix = low.rpartition(".")
-    if dot and suffix in _SUFFIXES:
-        return _SUFFIXES[suffix]
-    return WALLET if low.startswith("utc--") and _ETHEREUM.fullmatch(low) else None
+    if lower_name.startswith(".env."):
+        return CREDENTIALS
+    _, dot, suffix = lower_name.rpartition(".")
+    if dot and suffix in _SECRET_SUFFIXES:
+        return _SECRET_SUFFIXES[suffix]
+    return (
+        WALLET if lower_name.startswith("utc--") and _ETHEREUM_KEYSTORE_NAME.fullmatch(lower_name) else None
+    )
 
 
-def secret_file(path: str, name: str) -> str | None:
+def find_secret_in_file(path: str, name: str) -> str | None:
     """Return the kind of secret in a file on disk, or None. Blocking. Raises OSError if it is unreadable."""
-    return _by_name(name) or _by_content(path, name)
+    return _find_secret_by_name(name) or _find_secret_by_reading(path, name)
 
 
-def secret_copy(name: str, data: bytes) -> str | None:
+def find_secret_in_data(name: str, data: bytes) -> str | None:
     """Return the kind of secret in a file that is in memory, by its name or content, or None."""
-    return _by_name(name) or secret_content(name, data[:HEAD_BYTES], lambda: data)
+    return _find_secret_by_name(name) or find_secret_in_content(name, data[:HEAD_BYTES], lambda: data)
 
 
-def _by_content(path: str, name: str) -> str | None:
+def _find_secret_by_reading(path: str, name: str) -> str | None:
     """Name the kind of secret in a file, such as "a wallet", if any. Mostly reads its start. Blocking."""
     descriptor = system.open_descriptor(path)
     try:
         head = os.read(descriptor, HEAD_BYTES)
 
-        def whole() -> bytes:
-            return system.read_at(descriptor, WHOLE_BYTES, 0) if len(head) == HEAD_BYTES else head
+        def read_all() -> bytes:
+            return system.read_at(descriptor, MAX_SCANNED_BYTES, 0) if len(head) == HEAD_BYTES else head
 
-        return secret_content(name, head, whole)
+        return find_secret_in_content(name, head, read_all)
     finally:
         os.close(descriptor)

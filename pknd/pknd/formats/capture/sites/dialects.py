@@ -10,168 +10,190 @@ from collections.abc import Sequence
 from textwrap import dedent, indent
 
 from pknd.formats.capture.sites.generators import Generator
-from pknd.formats.capture.sites.source_page import SourcePage, bold, destination, fenced, literal
+from pknd.formats.capture.sites.source_page import (
+    SourcePage,
+    escape_link_target,
+    escape_markdown,
+    format_bold_label,
+    format_code_block,
+)
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.capture.syntax.extensions import COLONS
+from pknd.formats.capture.syntax.extensions import COLON_CALLOUT
 
-_INDENTED = re.compile(
+_MKDOCS_BLOCK_START = re.compile(
     r'(?P<mark>!!!|\?\?\?\+?) *(?P<kind>[\w-]+)(?:[\w -]*"(?P<title>.*)"|(?: inline(?: end)?)?(?P<bare>.*))'
     r'|===[!+]{0,2} +"(?P<tab>.*)"'
 )
-_HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
+_HINT_START = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
 _HINT_END = re.compile(r"\{% *endhint *%\}$")
-_TONE = re.compile(r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
+_CALLOUT_CLASS = re.compile(r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
 _BLOCK_START = re.compile(r"\s*(?:$|#+ |[-*+] |\d+[.)] |\0)")
-_CLASSES = r"""\{:? ?(?>(?:\.[\w-]+|(?!id=)[\w-]+=(?:"[^"\n{}]*"|[\w%]+)) ?){1,12}\}"""
-_CLASS_LINE = re.compile(rf"^[ \t>]*+(?=\{{:? ?\.){_CLASSES}[ \t]*(?:\n|\Z)", re.MULTILINE)
-_CLASS_BEHIND = re.compile(rf"(\]\([^()\n]{{0,999}}\)|[*\0]){_CLASSES}|^(#+ .*) {_CLASSES} *$", re.MULTILINE)
-_CLASS_AT_END = re.compile(rf" ?(?=\{{\.){_CLASSES} *$", re.MULTILINE)
+_ATTRIBUTE_LIST = r"""\{:? ?(?>(?:\.[\w-]+|(?!id=)[\w-]+=(?:"[^"\n{}]*"|[\w%]+)) ?){1,12}\}"""
+_CLASS_LINE = re.compile(rf"^[ \t>]*+(?=\{{:? ?\.){_ATTRIBUTE_LIST}[ \t]*(?:\n|\Z)", re.MULTILINE)
+_CLASS_AFTER_ELEMENT = re.compile(
+    rf"(\]\([^()\n]{{0,999}}\)|[*\0]){_ATTRIBUTE_LIST}|^(#+ .*) {_ATTRIBUTE_LIST} *$", re.MULTILINE
+)
+_CLASS_AT_END = re.compile(rf" ?(?=\{{\.){_ATTRIBUTE_LIST} *$", re.MULTILINE)
 _TAB_SET = re.compile(r"^#+ .*\{\.tabset\} *$", re.MULTILINE)
-_SIZED = re.compile(r"!\[([^\[\]\n]{0,400})\]\(((?>[^()\n]|\([^()\n]*\)){1,999}?) =(\d*%?)x\d*%? *\)")
+_SIZED_PICTURE = re.compile(r"!\[([^\[\]\n]{0,400})\]\(((?>[^()\n]|\([^()\n]*\)){1,999}?) =(\d*%?)x\d*%? *\)")
 _FIGURE = re.compile(
     r'^<figure><img src="([^"\n]+)" alt="([^"\n]*)"(?: width="(\d+)")?>'
     r"<figcaption>(?:<p>([^<>\n\0]*)</p>)?</figcaption></figure>$",
     re.MULTILINE,
 )
-_TIGHT_HEADING = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
+_HEADING_WITHOUT_SPACE = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
 _MAX_DEPTH = 8
 """Deeper blocks stay as written, since each level reads its lines again."""
 
 
-def without_dialect(text: str, page: SourcePage) -> str:
+def convert_dialect(text: str, page: SourcePage) -> str:
     """Translate a page whose code and hidden comments are masked."""
-    new = "\n".join(_blocks(text.split("\n"), 0))
+    converted = "\n".join(_convert_blocks(text.split("\n"), 0))
     if page.site.generator is Generator.WIKI_JS:
         # Wiki.js does not show the heading above a set of tabs.
-        new = _CLASS_AT_END.sub("", _CLASS_LINE.sub("", _TAB_SET.sub("", new)))
+        converted = _CLASS_AT_END.sub("", _CLASS_LINE.sub("", _TAB_SET.sub("", converted)))
     if page.site.layout.is_azure:
-        new = _TIGHT_HEADING.sub(r"\g<0> ", new)
-    new = _FIGURE.sub(_figure, _SIZED.sub(_sized, new))
-    if "{" in new:
-        new = _CLASS_BEHIND.sub(r"\1\2", _CLASS_LINE.sub("", new))
+        converted = _HEADING_WITHOUT_SPACE.sub(r"\g<0> ", converted)
+    converted = _FIGURE.sub(_convert_figure, _SIZED_PICTURE.sub(_convert_sized_picture, converted))
+    if "{" in converted:
+        converted = _CLASS_AFTER_ELEMENT.sub(r"\1\2", _CLASS_LINE.sub("", converted))
     # Within a quotation, a hidden comment may end elsewhere.
-    return new if new == text or _hidden_words(new, page) == _hidden_words(text, page) else text
+    return (
+        converted
+        if converted == text or _comment_words(converted, page) == _comment_words(text, page)
+        else text
+    )
 
 
-def _hidden_words(masked: str, page: SourcePage) -> list[list[str]]:
-    text = page.unmasked(masked)
+def _comment_words(masked: str, page: SourcePage) -> list[list[str]]:
+    text = page.unmask(masked)
     return [re.findall(r"\w+", text[begin:end]) for begin, end in comment_spans(text, MARKDOWN)]
 
 
-def _blocks(lines: Sequence[str], level: int) -> list[str]:
+def _convert_blocks(lines: Sequence[str], level: int) -> list[str]:
     if level > _MAX_DEPTH:
         return list(lines)
-    found: list[str] = []
-    closing, at = _closing_lines(lines), 0
-    quote: int | None = None  # Where the open quotation begins in `found`.
-    while at < len(lines):
-        line, words = lines[at], lines[at].strip()
-        margin, end = _margin(line), at + 1
-        if at in closing:
-            end = closing[at] + 1
-            block = _enclosed(words, lines[at + 1 : end], level)
-        elif opening := _INDENTED.fullmatch(words):
-            deeper = " " * (len(margin.expandtabs(4)) + 2)
+    output: list[str] = []
+    closing_lines, index = _match_closing_lines(lines), 0
+    quote_start: int | None = None  # Where the open quotation begins in `output`.
+    while index < len(lines):
+        line, stripped = lines[index], lines[index].strip()
+        margin, end = _leading_whitespace(line), index + 1
+        if index in closing_lines:
+            end = closing_lines[index] + 1
+            block = _convert_enclosed_block(stripped, lines[index + 1 : end], level)
+        elif opening := _MKDOCS_BLOCK_START.fullmatch(stripped):
+            body_indent = " " * (len(margin.expandtabs(4)) + 2)
             while end < len(lines) and (
-                not lines[end].strip() or lines[end].expandtabs(4).startswith(deeper)
+                not lines[end].strip() or lines[end].expandtabs(4).startswith(body_indent)
             ):
                 end += 1
-            block = _indented(opening, _inner(lines[at + 1 : end], level))
+            block = _convert_indented_block(opening, _convert_block_body(lines[index + 1 : end], level))
         else:
-            if words.startswith(">"):
-                quote = len(found) if quote is None else quote
+            if stripped.startswith(">"):
+                quote_start = len(output) if quote_start is None else quote_start
             elif _BLOCK_START.match(line):
-                quote = None
-            if quote is None or not (tone := _TONE.search(words)):
-                found.append(line)
-                at = end
+                quote_start = None
+            if quote_start is None or not (callout_class := _CALLOUT_CLASS.search(stripped)):
+                output.append(line)
+                index = end
                 continue
-            quoted = [*found[quote:], words[: tone.start()]]
-            margin = _margin(found[quote]) if quote < len(found) else margin
-            del found[quote:]
-            block = _callout(tone[1] or tone[2], "", "\n".join(re.sub(r"^\s*> ?", "", one) for one in quoted))
-        found += indent(block, margin).split("\n")
-        at, quote = end, None
-    return found
+            quoted = [*output[quote_start:], stripped[: callout_class.start()]]
+            margin = _leading_whitespace(output[quote_start]) if quote_start < len(output) else margin
+            del output[quote_start:]
+            block = _format_callout(
+                callout_class[1] or callout_class[2],
+                "",
+                "\n".join(re.sub(r"^\s*> ?", "", quoted_line) for quoted_line in quoted),
+            )
+        output += indent(block, margin).split("\n")
+        index, quote_start = end, None
+    return output
 
 
-def _closing_lines(lines: Sequence[str]) -> dict[int, int]:
+def _match_closing_lines(lines: Sequence[str]) -> dict[int, int]:
     """Map each line that opens a block, such as `:::tip` or `{% hint %}`, to the line that closes it."""
-    found: dict[int, int] = {}
-    colons: list[int] = []
-    hints: list[int] = []
-    for at, words in enumerate(map(str.strip, lines)):
-        if words.startswith(":::"):
-            if words.strip(":"):
-                colons.append(at)
-            elif colons and COLONS.fullmatch(lines[first := colons.pop()].strip()):
-                found[first] = at
-        if _HINT.match(words):
-            hints.append(at)
-        if hints and _HINT_END.search(words):
-            found[hints.pop()] = at
-    return found
+    closing_lines: dict[int, int] = {}
+    open_colon_blocks: list[int] = []
+    open_hints: list[int] = []
+    for index, stripped in enumerate(map(str.strip, lines)):
+        if stripped.startswith(":::"):
+            if stripped.strip(":"):
+                open_colon_blocks.append(index)
+            elif open_colon_blocks and COLON_CALLOUT.fullmatch(
+                lines[opening_index := open_colon_blocks.pop()].strip()
+            ):
+                closing_lines[opening_index] = index
+        if _HINT_START.match(stripped):
+            open_hints.append(index)
+        if open_hints and _HINT_END.search(stripped):
+            closing_lines[open_hints.pop()] = index
+    return closing_lines
 
 
-def _enclosed(opening: str, rest: Sequence[str], level: int) -> str:
+def _convert_enclosed_block(opening: str, rest: Sequence[str], level: int) -> str:
     """Translate a block whose last line closes it."""
-    if colons := COLONS.fullmatch(opening):
+    if colons := COLON_CALLOUT.fullmatch(opening):
         if colons[1] == "mermaid":
-            return fenced(dedent("\n".join(rest[:-1])), "mermaid")
-        fold = "-" * (colons[1] in ("details", "spoiler"))
-        return _callout(colons[1], colons[2] or colons[3] or "", _inner(rest[:-1], level), fold)
-    body = _HINT.sub(r"\2", opening).strip() + "\n" + _inner(rest, level)
-    return _callout(_HINT.sub(r"\1", opening) or "info", "", _HINT_END.sub("", body.rstrip()))
+            return format_code_block(dedent("\n".join(rest[:-1])), "mermaid")
+        fold_mark = "-" * (colons[1] in ("details", "spoiler"))
+        return _format_callout(
+            colons[1], colons[2] or colons[3] or "", _convert_block_body(rest[:-1], level), fold_mark
+        )
+    body = _HINT_START.sub(r"\2", opening).strip() + "\n" + _convert_block_body(rest, level)
+    return _format_callout(_HINT_START.sub(r"\1", opening) or "info", "", _HINT_END.sub("", body.rstrip()))
 
 
-def _indented(opening: re.Match[str], body: str) -> str:
+def _convert_indented_block(opening: re.Match[str], body: str) -> str:
     """Translate an admonition or a tab of MkDocs."""
     if opening["tab"] is not None:
-        return f"{bold(opening['tab'])}{body}\n"
-    fold = {"!!!": "", "???": "-", "???+": "+"}[opening["mark"]]
-    return _callout(opening["kind"], (opening["title"] or opening["bare"] or "").strip(": "), body, fold)
+        return f"{format_bold_label(opening['tab'])}{body}\n"
+    fold_mark = {"!!!": "", "???": "-", "???+": "+"}[opening["mark"]]
+    return _format_callout(
+        opening["kind"], (opening["title"] or opening["bare"] or "").strip(": "), body, fold_mark
+    )
 
 
-def _callout(kind: str, title: str, body: str, fold: str = "") -> str:
+def _format_callout(kind: str, title: str, body: str, fold_mark: str = "") -> str:
     lines = body.rstrip().lstrip("\n").split("\n")
     # Some blocks cannot interrupt the paragraph that has the callout's mark.
     gap = [] if re.match(r"[*\[]*[^\W\d]|$", lines[0]) else [""]
-    mark = f"[!{kind.upper()}]{fold} {title}".rstrip()
+    mark = f"[!{kind.upper()}]{fold_mark} {title}".rstrip()
     return "\n" + "".join(f"> {line}\n" if line.strip() else ">\n" for line in (mark, *gap, *lines))
 
 
-def _inner(lines: Sequence[str], level: int) -> str:
-    width = min((len(_margin(line).expandtabs(4)) for line in lines if line.strip()), default=0)
-    return "\n".join(_blocks([_outdented(line, width) for line in lines], level + 1))
+def _convert_block_body(lines: Sequence[str], level: int) -> str:
+    width = min((len(_leading_whitespace(line).expandtabs(4)) for line in lines if line.strip()), default=0)
+    return "\n".join(_convert_blocks([_outdent(line, width) for line in lines], level + 1))
 
 
-def _outdented(line: str, width: int) -> str:
+def _outdent(line: str, width: int) -> str:
     """Remove `width` columns of a margin. Tabs behind them stay, since they may be code."""
-    at = column = 0
-    while column < width and at < len(line):
-        column += 4 - column % 4 if line[at] == "\t" else 1
-        at += 1
-    return line[at:]
+    index = column = 0
+    while column < width and index < len(line):
+        column += 4 - column % 4 if line[index] == "\t" else 1
+        index += 1
+    return line[index:]
 
 
-def _margin(line: str) -> str:
+def _leading_whitespace(line: str) -> str:
     return line.removesuffix(line.lstrip(" \t"))
 
 
-def _sized(found: re.Match[str]) -> str:
-    begin = max(0, found.start() - 999)
-    is_cell = "|" in found.string[begin : found.start()].rpartition("\n")[2]
-    return _picture(found[1], found[2].strip(), "" if is_cell else found[3])
+def _convert_sized_picture(match: re.Match[str]) -> str:
+    begin = max(0, match.start() - 999)
+    is_cell = "|" in match.string[begin : match.start()].rpartition("\n")[2]
+    return _format_picture(match[1], match[2].strip(), "" if is_cell else match[3])
 
 
-def _figure(found: re.Match[str]) -> str:
-    source, words, width, caption = (unescape(one or "") for one in found.groups())
+def _convert_figure(match: re.Match[str]) -> str:
+    source, alt_text, width, caption = (unescape(group or "") for group in match.groups())
     title = caption and ' "' + re.sub(r'(["\\])', r"\\\1", caption) + '"'
-    return f"\n{_picture(literal(words), destination(source) + title, width)}\n"
+    return f"\n{_format_picture(escape_markdown(alt_text), escape_link_target(source) + title, width)}\n"
 
 
-def _picture(words: str, target: str, width: str) -> str:
+def _format_picture(alt_text: str, target: str, width: str) -> str:
     # Several words become the caption, which would show the width.
-    is_sized = width.isdigit() and " " not in words
-    return f"![{words}|{width}]({target})" if is_sized else f"![{words}]({target})"
+    is_sized = width.isdigit() and " " not in alt_text
+    return f"![{alt_text}|{width}]({target})" if is_sized else f"![{alt_text}]({target})"

@@ -11,30 +11,30 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Value
-from pknd.formats.capture.files.clutter import placeholders_of
+from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.unreadable import check_downloaded
 from pknd.formats.capture.sites.sources import (
-    EXCLUDING,
-    EXCLUDING_FILES,
+    EXCLUDE_SETTINGS,
+    FILES_WITH_EXCLUDES,
     as_list,
     as_mapping,
     as_text,
-    first_of,
-    joined_path,
-    names_in,
-    settings_at,
-    text_at,
+    first_existing_path,
+    join_normalised,
+    list_folder_names,
+    read_site_file,
+    read_site_settings,
 )
 
 SCRIPT_SUFFIXES = (".js", ".ts", ".mjs", ".cjs", ".json")
-WIKI_PARTS = frozenset({"_sidebar.md", "_footer.md", "_header.md"})
-_DOCUSAURUS = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
-_SIDEBARS = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
+WIKI_LAYOUT_FILES = frozenset({"_sidebar.md", "_footer.md", "_header.md"})
+_DOCUSAURUS_CONFIG_NAMES = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
+_SIDEBAR_CONFIG_NAMES = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
 _WIKI_REMOTE = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
 _WIKI_JS_FIELDS = re.compile(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
 _SAMPLE_PAGES, _SAMPLE_BYTES = 3, 2048
-_DOCS_PATH = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
+_DOCS_PATH_SETTING = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
 
 
 class Generator(Enum):
@@ -51,145 +51,200 @@ class Generator(Enum):
 class SiteLayout:
     """Folder layout and settings of a wiki or documentation site that is being imported.
 
-    `docs` is the folder with the pages. `navigation` is the file that lists them, such as `mkdocs.yml`.
+    `docs_folder` is the folder with the pages. `navigation_file` is the file that lists them, such as
+    `mkdocs.yml`.
     """
 
     generator: Generator
-    top: Path
-    docs: Path
-    navigation: Path | None = None
+    top_folder: Path
+    docs_folder: Path
+    navigation_file: Path | None = None
     address: str = ""  # The site's web address, if its files state it.
     redirects: Mapping[str, Value] = field(default_factory=dict)
-    excluded: tuple[str, ...] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
-    titles_by_name: bool = False  # The wiki shows a file's name as the title of its page.
+    exclude_patterns: tuple[
+        str, ...
+    ] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
+    uses_file_name_titles: bool = False  # The wiki shows a file's name as the title of its page.
     is_azure: bool = False
-    was_plain: bool = False  # Release 0.4 took it for a plain folder.
+    was_plain_folder: bool = False  # Release 0.4 took it for a plain folder.
 
 
-def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> SiteLayout | None:
+def detect_layout(
+    folder: Path, names: AbstractSet[str], *, guess_from_names: bool = False
+) -> SiteLayout | None:
     """Detect a wiki or documentation site, such as MkDocs, in `folder`. Return its layout, or None.
 
-    `names` are the folder's entries. With `guesses`, page names like `Home.md` and `Getting-Started.md` are
-    enough to detect a GitHub wiki. Unreadable settings raise OSError.
+    `names` are the folder's entries. With `guess_from_names`, page names like `Home.md` and
+    `Getting-Started.md` are enough to detect a GitHub wiki. Unreadable settings raise OSError.
     """
     if ".pkn-export.json" in names:
         return None
-    for name in EXCLUDING_FILES:
-        if not names.isdisjoint(placeholders_of(name)):
+    for name in FILES_WITH_EXCLUDES:
+        if not names.isdisjoint(cloud_placeholder_names(name)):
             check_downloaded(folder / name)
-    if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
-        return _mkdocs(config, folder)
-    if hosting := _named(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
-        settings = settings_at(hosting, strict=True)
-        config = _inner(folder, as_text(as_mapping(settings.get("mkdocs")).get("configuration")))
-        if text_at(config, strict=True):
-            return replace(_mkdocs(config, folder), was_plain=True)
-    if config := _named(folder, names, *_DOCUSAURUS, *(_SIDEBARS if "docs" in names else ())):
-        return _docusaurus(config)
-    if "website" in names and (config := first_of(folder / "website", _DOCUSAURUS)):
-        return found if (found := _docusaurus(config)).top == folder else None
-    if sphinx := _sphinx(folder, folder, names):
-        return sphinx
+    if config := _first_listed_path(folder, names, "mkdocs.yml", "mkdocs.yaml"):
+        return _read_mkdocs_layout(config, folder)
+    if readthedocs_config := _first_listed_path(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
+        settings = read_site_settings(readthedocs_config, strict=True)
+        config = _join_within(folder, as_text(as_mapping(settings.get("mkdocs")).get("configuration")))
+        if read_site_file(config, strict=True):
+            return replace(_read_mkdocs_layout(config, folder), was_plain_folder=True)
+    if config := _first_listed_path(
+        folder, names, *_DOCUSAURUS_CONFIG_NAMES, *(_SIDEBAR_CONFIG_NAMES if "docs" in names else ())
+    ):
+        return _read_docusaurus_layout(config)
+    if "website" in names and (config := first_existing_path(folder / "website", _DOCUSAURUS_CONFIG_NAMES)):
+        return layout if (layout := _read_docusaurus_layout(config)).top_folder == folder else None
+    if sphinx_layout := _detect_sphinx(folder, folder, names):
+        return sphinx_layout
     if ".gitbook.yaml" in names:
-        settings = settings_at(folder / ".gitbook.yaml", strict=True)
-        docs = _inner(folder, as_text(settings.get("root")))
-        return SiteLayout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
+        settings = read_site_settings(folder / ".gitbook.yaml", strict=True)
+        docs_folder = _join_within(folder, as_text(settings.get("root")))
+        return SiteLayout(
+            Generator.GITBOOK, folder, docs_folder, redirects=as_mapping(settings.get("redirects"))
+        )
     if "SUMMARY.md" in names and (
-        ".gitbook" in names or text_at(folder / "SUMMARY.md", strict=True).count("](") > 1
+        ".gitbook" in names or read_site_file(folder / "SUMMARY.md", strict=True).count("](") > 1
     ):
         return SiteLayout(Generator.GITBOOK, folder, folder)
     if _is_wiki_js(folder, names):
-        return SiteLayout(Generator.WIKI_JS, folder, folder, was_plain=True)
-    inner = (
+        return SiteLayout(Generator.WIKI_JS, folder, folder, was_plain_folder=True)
+    candidate_folders = (
         folder / name for name in ("docs", "docs/source", "doc", "source") if name.split("/")[0] in names
     )
-    sites = (_sphinx(folder, docs, names_in(docs)) for docs in inner)
-    return _wiki(folder, names, guesses=guesses) or next(filter(None, sites), None)
+    sphinx_layouts = (
+        _detect_sphinx(folder, docs_folder, list_folder_names(docs_folder))
+        for docs_folder in candidate_folders
+    )
+    return _detect_wiki(folder, names, guess_from_names=guess_from_names) or next(
+        filter(None, sphinx_layouts), None
+    )
 
 
-def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> SiteLayout | None:
-    if toc := _named(docs, names, "_toc.yml", "myst.yml"):
-        return SiteLayout(Generator.SPHINX, top, docs, toc)
-    if "conf.py" not in names or not _SPHINX_SETTING.search(source := text_at(docs / "conf.py", strict=True)):
+def _detect_sphinx(top_folder: Path, docs_folder: Path, names: AbstractSet[str]) -> SiteLayout | None:
+    if toc := _first_listed_path(docs_folder, names, "_toc.yml", "myst.yml"):
+        return SiteLayout(Generator.SPHINX, top_folder, docs_folder, toc)
+    if "conf.py" not in names or not _SPHINX_SETTING.search(
+        source := read_site_file(docs_folder / "conf.py", strict=True)
+    ):
         return None
-    start = _setting(source, "(?:root|master)_doc") or "index"
-    root = first_of(docs, (f"{name}{end}" for name in (start, "contents") for end in (".md", ".rst")))
-    listed = re.search(r"^exclude_patterns\s*=\s*\[([^\]]*)", re.sub("#.*", "", source), re.MULTILINE)
-    excluded = tuple(f"/{one}" for one in re.findall(r"""["']([^"'\n]+)["']""", listed[1] if listed else ""))
-    return SiteLayout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"), excluded=excluded)
+    root_name = _find_setting(source, "(?:root|master)_doc") or "index"
+    root_page = first_existing_path(
+        docs_folder, (f"{name}{suffix}" for name in (root_name, "contents") for suffix in (".md", ".rst"))
+    )
+    exclude_setting = re.search(
+        r"^exclude_patterns\s*=\s*\[([^\]]*)", re.sub("#.*", "", source), re.MULTILINE
+    )
+    excluded = tuple(
+        f"/{pattern}"
+        for pattern in re.findall(r"""["']([^"'\n]+)["']""", exclude_setting[1] if exclude_setting else "")
+    )
+    return SiteLayout(
+        Generator.SPHINX,
+        top_folder,
+        docs_folder,
+        root_page,
+        _find_setting(source, "html_baseurl"),
+        exclude_patterns=excluded,
+    )
 
 
 def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
     """Recognise the storage of Wiki.js, which has no settings, by the fields that begin each page."""
     pages = sorted(name for name in names if name.endswith(".md") and not name[:-3].isupper())
-    heads = (text_at(folder / name, _SAMPLE_BYTES) for name in pages[:_SAMPLE_PAGES])
+    heads = (read_site_file(folder / name, _SAMPLE_BYTES) for name in pages[:_SAMPLE_PAGES])
     return bool(pages) and all(map(_WIKI_JS_FIELDS.match, heads))
 
 
-def _mkdocs(config: Path, top: Path) -> SiteLayout:
-    settings = settings_at(config, strict=True)
+def _read_mkdocs_layout(config: Path, top_folder: Path) -> SiteLayout:
+    settings = read_site_settings(config, strict=True)
     plugins = settings.get("plugins")
     redirects: dict[str, Value] = {}
     for plugin in as_list(plugins) or [plugins]:
         redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
-    docs = _inner(top, f"{config.parent.relative_to(top)}/{as_text(settings.get('docs_dir')) or 'docs'}")
-    if config.parent != top and not names_in(docs, strict=True):
-        docs = top  # The build makes that folder, as a link to the repository.
-    lines = (line for key in EXCLUDING for line in as_text(settings.get(key)).split("\n"))
+    docs_folder = _join_within(
+        top_folder, f"{config.parent.relative_to(top_folder)}/{as_text(settings.get('docs_dir')) or 'docs'}"
+    )
+    if config.parent != top_folder and not list_folder_names(docs_folder, strict=True):
+        docs_folder = top_folder  # The build makes that folder, as a link to the repository.
+    lines = (line for key in EXCLUDE_SETTINGS for line in as_text(settings.get(key)).split("\n"))
     excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
     address = as_text(settings.get("site_url"))
-    return SiteLayout(Generator.MKDOCS, top, docs, config, address, redirects, excluded)
+    return SiteLayout(Generator.MKDOCS, top_folder, docs_folder, config, address, redirects, excluded)
 
 
-def _docusaurus(config: Path) -> SiteLayout:
-    home, source = config.parent, text_at(config, strict=True) if config.name in _DOCUSAURUS else ""
-    stated = _DOCS_PATH.search(source)
-    docs = _inner(home.parent, f"{home.name}/{stated[1] if stated else 'docs'}")
-    url = _setting(source, "url")
-    named = re.search(r"""sidebarPath\W[^\n]{0,80}?["'](?:\./)?([\w.-]+)["']""", source)
+def _read_docusaurus_layout(config: Path) -> SiteLayout:
+    config_folder, source = (
+        config.parent,
+        read_site_file(config, strict=True) if config.name in _DOCUSAURUS_CONFIG_NAMES else "",
+    )
+    docs_setting = _DOCS_PATH_SETTING.search(source)
+    docs_folder = _join_within(
+        config_folder.parent, f"{config_folder.name}/{docs_setting[1] if docs_setting else 'docs'}"
+    )
+    url = _find_setting(source, "url")
+    sidebar_setting = re.search(r"""sidebarPath\W[^\n]{0,80}?["'](?:\./)?([\w.-]+)["']""", source)
     return SiteLayout(
         Generator.DOCUSAURUS,
-        home if docs.is_relative_to(home) else home.parent,
-        docs,
-        first_of(home, (*(named.groups() if named else ()), *_SIDEBARS)) or config,
-        url and url.rstrip("/") + _setting(source, "baseUrl"),
+        config_folder if docs_folder.is_relative_to(config_folder) else config_folder.parent,
+        docs_folder,
+        first_existing_path(
+            config_folder, (*(sidebar_setting.groups() if sidebar_setting else ()), *_SIDEBAR_CONFIG_NAMES)
+        )
+        or config,
+        url and url.rstrip("/") + _find_setting(source, "baseUrl"),
     )
 
 
-def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> SiteLayout | None:
+def _detect_wiki(folder: Path, names: AbstractSet[str], *, guess_from_names: bool) -> SiteLayout | None:
     if ".obsidian" in names or "logseq" in names:
         return None
-    parts = {name.lower(): name for name in names if name.lower() in WIKI_PARTS}
-    remote = _WIKI_REMOTE.search(text_at(folder / ".git" / "config")) if ".git" in names else None
+    layout_files = {name.lower(): name for name in names if name.lower() in WIKI_LAYOUT_FILES}
+    remote = _WIKI_REMOTE.search(read_site_file(folder / ".git" / "config")) if ".git" in names else None
     # A wiki without a sidebar has only its front page, and hyphens for the spaces in its names.
-    pages = [name for name in names if name.endswith(".md")] if guesses and "Home.md" in names else []
-    is_alike = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
-    is_azure = ".order" in names and (".attachments" in names or _begins_order(folder, names))
-    has_signs = parts or remote or is_alike or folder.suffix == ".wiki" or names >= {".order", ".attachments"}
+    pages = (
+        [name for name in names if name.endswith(".md")] if guess_from_names and "Home.md" in names else []
+    )
+    has_wiki_names = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
+    is_azure = ".order" in names and (".attachments" in names or _is_outermost_order_folder(folder, names))
+    has_signs = (
+        layout_files
+        or remote
+        or has_wiki_names
+        or folder.suffix == ".wiki"
+        or names >= {".order", ".attachments"}
+    )
     if not (has_signs or is_azure):
         return None
-    sidebar = folder / parts["_sidebar.md"] if "_sidebar.md" in parts else None
+    sidebar = folder / layout_files["_sidebar.md"] if "_sidebar.md" in layout_files else None
     address = f"https://github.com/{remote[1]}/wiki" if remote else ""
-    by_name = is_azure or "index.html" not in names  # Docsify has such a sidebar too, and shows no names.
+    uses_file_name_titles = (
+        is_azure or "index.html" not in names
+    )  # Docsify has such a sidebar too, and shows no names.
     layout = SiteLayout(Generator.WIKI, folder, folder, sidebar, address)
-    return replace(layout, titles_by_name=by_name, is_azure=is_azure, was_plain=not has_signs)
+    return replace(
+        layout, uses_file_name_titles=uses_file_name_titles, is_azure=is_azure, was_plain_folder=not has_signs
+    )
 
 
-def _begins_order(folder: Path, names: AbstractSet[str]) -> bool:
+def _is_outermost_order_folder(folder: Path, names: AbstractSet[str]) -> bool:
     """Tell whether a folder is the outermost one whose `.order` lists pages."""
-    is_listed = any(f"{name}.md" in names for name in text_at(folder / ".order").split())
-    return is_listed and first_of(folder.parent, [".order"]) is None
+    is_listed = any(f"{name}.md" in names for name in read_site_file(folder / ".order").split())
+    return is_listed and first_existing_path(folder.parent, [".order"]) is None
 
 
-def _named(folder: Path, names: AbstractSet[str], *wanted: str) -> Path | None:
-    return next((folder / name for name in wanted if name in names), None)
+def _first_listed_path(folder: Path, names: AbstractSet[str], *candidates: str) -> Path | None:
+    return next((folder / name for name in candidates if name in names), None)
 
 
-def _inner(top: Path, relative: str) -> Path:
-    """Join the folder `top` and a path from a site's settings. Return `top` if the result is outside it."""
-    return found if (found := joined_path(top, relative)).is_relative_to(top) else top
+def _join_within(top_folder: Path, relative: str) -> Path:
+    """Join the folder `top_folder` and a path from a site's settings.
+
+    Return `top_folder` if the result is outside it.
+    """
+    return path if (path := join_normalised(top_folder, relative)).is_relative_to(top_folder) else top_folder
 
 
-def _setting(source: str, name: str) -> str:
-    found = re.search(rf"""(?:^|[{{,])[ \t]*["']?{name}["']?\s*[:=]\s*["']([^"'\n]*)""", source, re.MULTILINE)
-    return found[1] if found else ""
+def _find_setting(source: str, name: str) -> str:
+    match = re.search(rf"""(?:^|[{{,])[ \t]*["']?{name}["']?\s*[:=]\s*["']([^"'\n]*)""", source, re.MULTILINE)
+    return match[1] if match else ""

@@ -9,17 +9,17 @@ from collections.abc import Mapping
 from textwrap import dedent, indent
 from typing import NamedTuple
 
-from pknd.formats.capture.sites.site import MARKDOWN
+from pknd.formats.capture.sites.site import MARKDOWN_SUFFIXES
 from pknd.formats.capture.sites.source_page import (
-    COMPONENT,
-    TEMPLATE,
+    COMPONENT_OMISSION,
+    TEMPLATE_OMISSION,
     SourcePage,
-    bold,
-    callout,
-    destination,
-    fenced,
-    fenced_blocks,
-    literal,
+    escape_link_target,
+    escape_markdown,
+    find_fenced_blocks,
+    format_bold_label,
+    format_callout,
+    format_code_block,
     replace_between,
 )
 from pknd.formats.capture.syntax.entities import unescape
@@ -28,150 +28,183 @@ _IMPORT = re.compile(
     r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
 )
 _EXPORT = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
-_AFTER_EXPORT = re.compile(r"\n\n(?=[^\s})\]])|\Z")
-_WRAPPER = "mdx-code-block"
+_EXPORT_END = re.compile(r"\n\n(?=[^\s})\]])|\Z")
+_WRAPPER_FENCE_LANGUAGE = "mdx-code-block"
 _BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
 _ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BRACES}))?""")
 _TAG = re.compile(
     rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BRACES}){{0,99}}+)?/?)>"""
 )
 _STRING = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
-_TAB = re.compile(r"""\{[^{}]*\}""")
+_TAB_ENTRY = re.compile(r"""\{[^{}]*\}""")
 _EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
-_GROUPS = ("Tabs", "BrowserOnly", "Fragment", "Steps", "CardGroup", "CardGrid", "DocCardList", "TOCInline")
-_CALLOUTS = ("Admonition", "Callout", "Aside", "Note", "Tip", "Info", "Warning")
+_CONTAINER_COMPONENTS = (
+    "Tabs",
+    "BrowserOnly",
+    "Fragment",
+    "Steps",
+    "CardGroup",
+    "CardGrid",
+    "DocCardList",
+    "TOCInline",
+)
+_CALLOUT_COMPONENTS = ("Admonition", "Callout", "Aside", "Note", "Tip", "Info", "Warning")
 _MAX_DEPTH = 40
 
 
 class _OpenComponent(NamedTuple):
     name: str
     attributes: Mapping[str, str]
-    at: int  # The number of its tag among the parts of the text.
+    part_index: int  # The number of its tag among the parts of the text.
 
 
 def has_mdx(text: str) -> bool:
     return "from '@theme/" in text or 'from "@theme/' in text or "@site/" in text
 
 
-def unwrapped(text: str) -> str:
+def unwrap_mdx_blocks(text: str) -> str:
     """Replace each `mdx-code-block` code fence with its content, which is MDX hidden from code formatters."""
-    if _WRAPPER not in text:
+    if _WRAPPER_FENCE_LANGUAGE not in text:
         return text
-    lines, done, at = text.split("\n"), [], 0
-    for first, (end, behind) in fenced_blocks(text).items():
-        if lines[first].strip("` \t") == _WRAPPER:
-            done += [*lines[at:first], *lines[first + 1 : end], ""]
-            at = behind
-    return "\n".join([*done, *lines[at:]])
+    lines, output, next_line = text.split("\n"), [], 0
+    for opening_line, (code_end, block_end) in find_fenced_blocks(text).items():
+        if lines[opening_line].strip("` \t") == _WRAPPER_FENCE_LANGUAGE:
+            output += [*lines[next_line:opening_line], *lines[opening_line + 1 : code_end], ""]
+            next_line = block_end
+    return "\n".join([*output, *lines[next_line:]])
 
 
-def without_mdx(text: str, page: SourcePage) -> str:
+def convert_mdx(text: str, page: SourcePage) -> str:
     """Convert MDX to plain Markdown. Call `page.without_code` first, so that code samples stay unchanged."""
-    imported = dict(_IMPORT.findall(text))
-    text = replace_between(_IMPORT.sub("", text), _EXPORT, _AFTER_EXPORT, lambda *_: "")
+    imports = dict(_IMPORT.findall(text))
+    text = replace_between(_IMPORT.sub("", text), _EXPORT, _EXPORT_END, lambda *_: "")
     parts: list[str] = []
-    opened: list[_OpenComponent] = []
-    waiting, at = Counter[str](), 0
+    open_components: list[_OpenComponent] = []
+    open_counts, offset = Counter[str](), 0
     for tag in _TAG.finditer(text):
-        parts.append(text[at : tag.start()])
-        at, name = tag.end(), tag[2]
+        parts.append(text[offset : tag.start()])
+        offset, name = tag.end(), tag[2]
         attributes = {
-            key: _value(page.unmasked(value), imported) for key, value in _ATTRIBUTE.findall(tag[3])
+            key: _attribute_value(page.unmask(value), imports) for key, value in _ATTRIBUTE.findall(tag[3])
         }
         if name[0].islower():
-            parts.append(_element(name, attributes) if "={" in tag[3] else tag[0])
+            parts.append(_format_html_tag(name, attributes) if "={" in tag[3] else tag[0])
         elif tag[3].endswith("/"):
-            parts.append(_placed(_component(name, attributes, "", imported, page), parts))
-        elif tag[1] and waiting[name]:
-            while (one := opened.pop()).name != name:
-                waiting[one.name] -= 1
-            waiting[name] -= 1
-            first, newline, rest = "".join(parts[one.at + 1 :]).partition("\n")
-            del parts[one.at :]
-            if name == "TabItem" and opened and "label" not in one.attributes:
-                one = one._replace(attributes=_tab(one.attributes, opened[-1].attributes))
-            body = first + newline + dedent(rest)
-            parts.append(_placed(_component(name, one.attributes, body, imported, page), parts))
+            parts.append(_indent_like_tag(_convert_component(name, attributes, "", imports, page), parts))
+        elif tag[1] and open_counts[name]:
+            while (component := open_components.pop()).name != name:
+                open_counts[component.name] -= 1
+            open_counts[name] -= 1
+            first_line, newline, rest = "".join(parts[component.part_index + 1 :]).partition("\n")
+            del parts[component.part_index :]
+            if name == "TabItem" and open_components and "label" not in component.attributes:
+                component = component._replace(
+                    attributes=_find_tab_attributes(component.attributes, open_components[-1].attributes)
+                )
+            body = first_line + newline + dedent(rest)
+            parts.append(
+                _indent_like_tag(_convert_component(name, component.attributes, body, imports, page), parts)
+            )
         else:
             # Without an end it stays as written, like <Name> in prose.
-            if not tag[1] and len(opened) < _MAX_DEPTH:
-                opened.append(_OpenComponent(name, attributes, len(parts)))
-                waiting[name] += 1
+            if not tag[1] and len(open_components) < _MAX_DEPTH:
+                open_components.append(_OpenComponent(name, attributes, len(parts)))
+                open_counts[name] += 1
             parts.append(tag[0])
-    text = "".join([*parts, text[at:]]).replace("{' '}", " ").replace('{" "}', " ")
-    page.omissions += [(TEMPLATE, found) for found in _EXPRESSION.findall(text)]
+    text = "".join([*parts, text[offset:]]).replace("{' '}", " ").replace('{" "}', " ")
+    page.omissions += [(TEMPLATE_OMISSION, expression) for expression in _EXPRESSION.findall(text)]
     return text
 
 
-def _value(written: str, imported: Mapping[str, str]) -> str:
+def _attribute_value(raw_value: str, imports: Mapping[str, str]) -> str:
     """Reduce a JSX attribute's value to a string: `{require('./a.png')}` gives `./a.png`.
 
-    `imported` maps the page's imported names to their paths, for values such as `{logo}`.
+    `imports` maps the page's imported names to their paths, for values such as `{logo}`.
     """
-    if not written.startswith("{"):
-        return unescape(written[1:-1])
-    inner = written[1:-1].strip()
+    if not raw_value.startswith("{"):
+        return unescape(raw_value[1:-1])
+    inner = raw_value[1:-1].strip()
     if inner.startswith(("[", "{")) or inner.isdigit():
         return inner
-    return found[1] if (found := _STRING.search(written)) else imported.get(inner, "")
+    return match[1] if (match := _STRING.search(raw_value)) else imports.get(inner, "")
 
 
-def _element(name: str, attributes: Mapping[str, str]) -> str:
-    plain = (f' {key}="{html.escape(value)}"' for key, value in attributes.items() if key != "style")
-    return f"<{name}{''.join(plain)}>"
+def _format_html_tag(name: str, attributes: Mapping[str, str]) -> str:
+    html_attributes = (
+        f' {key}="{html.escape(value)}"' for key, value in attributes.items() if key != "style"
+    )
+    return f"<{name}{''.join(html_attributes)}>"
 
 
-def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
+def _find_tab_attributes(
+    item_attributes: Mapping[str, str], tabs_attributes: Mapping[str, str]
+) -> Mapping[str, str]:
     """Find a `<TabItem>`'s label and other attributes in the `values` list of its parent `<Tabs>`.
 
-    `own` and `tabs` are the attributes of the two elements. Return `own` if the list has no matching entry.
+    `item_attributes` and `tabs_attributes` are the attributes of the two elements. Return `item_attributes`
+    if the list has no matching entry.
     """
-    for entry in _TAB.findall(tabs.get("values", "")):
-        said = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
-        if said.get("value") == own.get("value"):
-            return said
-    return own
+    for entry in _TAB_ENTRY.findall(tabs_attributes.get("values", "")):
+        attributes = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
+        if attributes.get("value") == item_attributes.get("value"):
+            return attributes
+    return item_attributes
 
 
-def _placed(markdown: str, before: list[str]) -> str:
-    """Indent `markdown` as deeply as the JSX tag that it replaces. `before` is the output up to that tag."""
-    margin = before[-1].rpartition("\n")[2]
-    first, newline, rest = markdown.partition("\n")
-    return first + newline + (rest if margin.strip() else indent(rest, margin))
+def _indent_like_tag(markdown: str, output_parts: list[str]) -> str:
+    """Indent `markdown` as deeply as the JSX tag that it replaces.
+
+    `output_parts` is the output up to that tag.
+    """
+    margin = output_parts[-1].rpartition("\n")[2]
+    first_line, newline, rest = markdown.partition("\n")
+    return first_line + newline + (rest if margin.strip() else indent(rest, margin))
 
 
-def _component(
-    name: str, attributes: Mapping[str, str], body: str, imported: Mapping[str, str], page: SourcePage
+def _convert_component(
+    name: str, attributes: Mapping[str, str], body: str, imports: Mapping[str, str], page: SourcePage
 ) -> str:
-    title = literal(attributes.get("label") or attributes.get("title") or attributes.get("summary") or "")
+    title = escape_markdown(
+        attributes.get("label") or attributes.get("title") or attributes.get("summary") or ""
+    )
     target = attributes.get("to") or attributes.get("href") or attributes.get("url")
-    source = imported.get(name, "")
-    if source.endswith(MARKDOWN) and (text := page.include(source)) is not None:
+    source = imports.get(name, "")
+    if source.endswith(MARKDOWN_SUFFIXES) and (text := page.include(source)) is not None:
         return f"\n{text}\n"
     if name in ("TabItem", "Tab"):
-        return bold(title or literal(attributes.get("value", ""))) + f"{body.strip()}\n"
-    if name in _GROUPS:
+        return format_bold_label(title or escape_markdown(attributes.get("value", ""))) + f"{body.strip()}\n"
+    if name in _CONTAINER_COMPONENTS:
         return f"\n{body}\n"
-    if name in _CALLOUTS:
-        return callout(attributes.get("type") or (name if name in _CALLOUTS[3:] else "note"), title, body)
+    if name in _CALLOUT_COMPONENTS:
+        return format_callout(
+            attributes.get("type") or (name if name in _CALLOUT_COMPONENTS[3:] else "note"), title, body
+        )
     if name in ("Details", "DetailedExplanation", "Accordion", "Collapsible"):
-        return callout("note", title or "Details", body, is_folded=True)
-    if name == "CodeBlock" and not (code := page.unmasked(body).strip()).isidentifier():
+        return format_callout("note", title or "Details", body, is_folded=True)
+    if name == "CodeBlock" and not (code := page.unmask(body).strip()).isidentifier():
         code = code.removeprefix("{`").removesuffix("`}")
-        return bold(title) + "\n" + page.mask(fenced(code, attributes.get("language", "")))
+        return (
+            format_bold_label(title)
+            + "\n"
+            + page.mask(format_code_block(code, attributes.get("language", "")))
+        )
     if "YouTube" in name and (video := attributes.get("id") or attributes.get("videoId")):
-        return f"[{title or 'Video'}](https://www.youtube.com/watch?v={destination(video)})"
-    if picture := attributes.get("img") or attributes.get("src") or _light(attributes.get("sources", "")):
-        return f"![{literal(attributes.get('alt', ''))}]({destination(picture)}){body}"
+        return f"[{title or 'Video'}](https://www.youtube.com/watch?v={escape_link_target(video)})"
+    if (
+        picture := attributes.get("img")
+        or attributes.get("src")
+        or _light_theme_picture(attributes.get("sources", ""))
+    ):
+        return f"![{escape_markdown(attributes.get('alt', ''))}]({escape_link_target(picture)}){body}"
     if target and not (title and body.strip()):
-        return f"[{' '.join(body.split()) or title or target}]({destination(target)})"
-    page.omissions.append((COMPONENT, f"<{name}>"))
+        return f"[{' '.join(body.split()) or title or target}]({escape_link_target(target)})"
+    page.omissions.append((COMPONENT_OMISSION, f"<{name}>"))
     if target or title:
-        return bold(f"[{title}]({destination(target)})" if target else title) + body
+        return format_bold_label(f"[{title}]({escape_link_target(target)})" if target else title) + body
     return f"\n{body}\n" if "\n" in body else body
 
 
-def _light(sources: str) -> str:
+def _light_theme_picture(sources: str) -> str:
     """Return the light-theme picture from the `sources` attribute of a `<ThemedImage>`."""
-    found = re.search(r"""light\s*:[^"',]*["']([^"']+)""", sources)
-    return found[1] if found else ""
+    match = re.search(r"""light\s*:[^"',]*["']([^"']+)""", sources)
+    return match[1] if match else ""

@@ -8,21 +8,21 @@ import re
 from collections.abc import Mapping, Sequence
 from textwrap import dedent, indent
 
-from pknd.formats.capture.sites.navigation import TITLED, toctree_pages
+from pknd.formats.capture.sites.navigation import TITLED_TARGET, toctree_pages
 from pknd.formats.capture.sites.source_page import (
-    COMPONENT,
-    ROLE,
-    TEMPLATE,
+    COMPONENT_OMISSION,
+    ROLE_PATTERN,
+    TEMPLATE_OMISSION,
     SourcePage,
-    bold,
-    callout,
-    destination,
-    fenced,
-    fenced_blocks,
-    literal,
+    escape_link_target,
+    escape_markdown,
+    find_fenced_blocks,
+    format_bold_label,
+    format_callout,
+    format_code_block,
 )
 
-_CALLOUTS = (
+_CALLOUT_DIRECTIVES = (
     "note",
     "tip",
     "hint",
@@ -34,10 +34,24 @@ _CALLOUTS = (
     "error",
     "seealso",
 )
-_CHANGES = {"versionadded": "New in", "versionchanged": "Changed in", "deprecated": "Deprecated since"}
-_CODE = ("code", "code-block", "code-cell", "sourcecode")
-_TITLED = ("tab-item", "tab", "card", "grid-item-card", "topic", "sidebar", "margin", "rubric", "table")
-_GROUPS = (
+_VERSION_NOTE_TITLES = {
+    "versionadded": "New in",
+    "versionchanged": "Changed in",
+    "deprecated": "Deprecated since",
+}
+_CODE_DIRECTIVES = ("code", "code-block", "code-cell", "sourcecode")
+_TITLED_DIRECTIVES = (
+    "tab-item",
+    "tab",
+    "card",
+    "grid-item-card",
+    "topic",
+    "sidebar",
+    "margin",
+    "rubric",
+    "table",
+)
+_CONTAINER_DIRECTIVES = (
     "tab-set",
     "tabs",
     "grid",
@@ -49,22 +63,29 @@ _GROUPS = (
     "only",
     "hlist",
 )
-_GENERATED = ("contents", "tableofcontents", "index", "meta")
+_DROPPED_DIRECTIVES = ("contents", "tableofcontents", "index", "meta")
 """Directives that are dropped, since pkn shows an outline and the page tree beside each page."""
-_SIGN = re.compile(
+_MYST_SYNTAX = re.compile(
     r"^\([\w:. -]+\)=$|\{(?:doc|ref|numref|term|download|abbr|kbd|guilabel|math|sub|sup)\}`"
-    rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join((*_CALLOUTS, *_CODE, *_TITLED, *_GROUPS))}"
+    rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join((*_CALLOUT_DIRECTIVES, *_CODE_DIRECTIVES, *_TITLED_DIRECTIVES, *_CONTAINER_DIRECTIVES))}"
     r"|admonition|dropdown|toctree|figure|image|list-table|include|math)\}",
     re.MULTILINE,
 )
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
 _OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
-_ROLE = re.compile(rf"{ROLE}(\0[0-9]+\0)")
+_ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
 """A role's name, and the placeholder of its content."""
-_LABELS = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
+_LABEL_LINES = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
-_BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
-_ELEMENTS = {"kbd": "kbd", "sub": "sub", "subscript": "sub", "sup": "sup", "superscript": "sup", "del": "del"}
+_BLOCK_BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
+_HTML_TAG_BY_ROLE = {
+    "kbd": "kbd",
+    "sub": "sub",
+    "subscript": "sub",
+    "sup": "sup",
+    "superscript": "sup",
+    "del": "del",
+}
 _CODE_ROLES = ("code", "literal", "file", "command", "samp", "program", "option", "envvar")
 _PYTHON_ROLES = ("func", "class", "meth", "mod", "attr", "obj", "data", "exc")
 _MAX_DEPTH = 20
@@ -72,188 +93,234 @@ _MAX_DEPTH = 20
 
 def has_myst(text: str) -> bool:
     # The first look is many times faster.
-    return bool((")=" in text or re.search(ROLE, text)) and _SIGN.search(text))
+    return bool((")=" in text or re.search(ROLE_PATTERN, text)) and _MYST_SYNTAX.search(text))
 
 
-def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
+def convert_directives(text: str, page: SourcePage, level: int = 0) -> str:
     """Convert MyST directives, such as `:::{note}`, to plain Markdown. `level` is the nesting depth.
 
     A directive may look like a fenced code block, so call this before `page.without_code` hides those.
     """
-    lines, done, at = text.split("\n"), [], 0
+    lines, output, index = text.split("\n"), [], 0
     directives = [_DIRECTIVE.fullmatch(line) for line in lines]
     if level >= _MAX_DEPTH or not any(directives):
         return text
     # With a backtick in its title, a directive would be no fence.
-    bare = (line[: one.start(4)] if one else line for line, one in zip(lines, directives, strict=True))
-    blocks = fenced_blocks("\n".join(bare))
-    while at < len(lines):
-        end, behind = blocks.get(at, (at, at + 1))
-        if directive := directives[at]:
-            if at not in blocks:
-                below = range(at + 1, len(lines))
-                end = next((to for to in below if _closes(lines[to], directive[2])), len(lines))
-                behind = end + 1
-            options, body = _options(dedent("\n".join(lines[at + 1 : end])).split("\n"))
-            said = _directive(directive[3], directive[4].strip(), options, body, page, level + 1)
+    untitled_lines = (
+        line[: match.start(4)] if match else line for line, match in zip(lines, directives, strict=True)
+    )
+    blocks = find_fenced_blocks("\n".join(untitled_lines))
+    while index < len(lines):
+        body_end, block_end = blocks.get(index, (index, index + 1))
+        if directive := directives[index]:
+            if index not in blocks:
+                later_indexes = range(index + 1, len(lines))
+                body_end = next(
+                    (
+                        later_index
+                        for later_index in later_indexes
+                        if _is_closing_fence(lines[later_index], directive[2])
+                    ),
+                    len(lines),
+                )
+                block_end = body_end + 1
+            options, body = _split_options(dedent("\n".join(lines[index + 1 : body_end])).split("\n"))
+            markdown = _convert_directive(directive[3], directive[4].strip(), options, body, page, level + 1)
             name = options.get("name") or options.get("label")
-            done.append(indent(f"\n{_anchor(name)}\n\n{said}" if name else f"\n{said}", directive[1]))
+            output.append(
+                indent(f"\n{_format_anchor(name)}\n\n{markdown}" if name else f"\n{markdown}", directive[1])
+            )
         else:
-            done += lines[at:behind]
-        at = behind
-    return "\n".join(done)
+            output += lines[index:block_end]
+        index = block_end
+    return "\n".join(output)
 
 
-def _closes(line: str, fence: str) -> bool:
-    bare = line.strip(" \t>")
-    return bare.startswith(fence) and not bare.strip(fence[0])
+def _is_closing_fence(line: str, fence: str) -> bool:
+    stripped = line.strip(" \t>")
+    return stripped.startswith(fence) and not stripped.strip(fence[0])
 
 
-def without_roles(text: str, page: SourcePage) -> str:
+def convert_roles(text: str, page: SourcePage) -> str:
     """Convert MyST roles such as {ref}`intro` and labels such as `(intro)=` to Markdown. Drop `%` comments.
 
     Call `page.without_code` first, so that code samples stay unchanged.
     """
 
-    def anchors(found: re.Match[str]) -> str:
-        places = "".join(map(_anchor, re.findall(r"\((.*)\)=", found[1])))
+    def convert_labels(match: re.Match[str]) -> str:
+        anchor_tags = "".join(map(_format_anchor, re.findall(r"\((.*)\)=", match[1])))
         # The title stays first.
-        return f"{found[2].rstrip()}\n\n{places}\n\n" if found[2] else f"\n{places}\n\n"
+        return f"{match[2].rstrip()}\n\n{anchor_tags}\n\n" if match[2] else f"\n{anchor_tags}\n\n"
 
-    def role(found: re.Match[str]) -> str:
-        code = page.unmasked(found[2])
-        return _role(found[1], " ".join(code.strip("`").split()), page) if code[0] == "`" else found[0]
+    def convert_role(match: re.Match[str]) -> str:
+        code = page.unmask(match[2])
+        return (
+            _convert_role(match[1], " ".join(code.strip("`").split()), page) if code[0] == "`" else match[0]
+        )
 
-    text = _COMMENT.sub(lambda found: page.drop_comment(found[0]), text)
-    text = _ROLE.sub(role, text)
-    return _LABELS.sub(anchors, _BREAK.sub("", text))
+    text = _COMMENT.sub(lambda match: page.drop_comment(match[0]), text)
+    text = _ROLE.sub(convert_role, text)
+    return _LABEL_LINES.sub(convert_labels, _BLOCK_BREAK.sub("", text))
 
 
-def reference(label: str, words: str, page: SourcePage) -> str | None:
-    """Build a Markdown link with the text `words` to a MyST label. Return None if no page defines it."""
-    if (found := page.site.labels.get(label.lower())) is None:
+def link_to_label(label: str, link_text: str, page: SourcePage) -> str | None:
+    """Build a Markdown link with the text `link_text` to a MyST label. Return None if no page defines it."""
+    if (site_label := page.site.labels.get(label.lower())) is None:
         return None
-    heading = found.heading if page.site.may_quote(found.page) else ""
-    return page.link(found.page, words or literal(heading or label), destination(label))
+    heading = site_label.heading if page.site.may_quote(site_label.page) else ""
+    return page.format_link(
+        site_label.page, link_text or escape_markdown(heading or label), escape_link_target(label)
+    )
 
 
-def _anchor(name: str) -> str:
+def _format_anchor(name: str) -> str:
     return f'<a id="{html.escape(name)}"></a>'
 
 
-def _options(lines: Sequence[str]) -> tuple[dict[str, str], str]:
+def _split_options(lines: Sequence[str]) -> tuple[dict[str, str], str]:
     if lines[0] == "---" and "---" in lines[1:]:
         end = lines.index("---", 1)
         pairs = (line.partition(":") for line in lines[1:end])
         return {name.strip(): value.strip() for name, _, value in pairs}, "\n".join(lines[end + 1 :])
     options = {}
-    for at, line in enumerate(lines):
+    for index, line in enumerate(lines):
         if option := _OPTION.fullmatch(line.strip()):
             options[option[1]] = (option[2] or "").strip()
         elif line.strip() or options:
-            return options, "\n".join(lines[at:])
+            return options, "\n".join(lines[index:])
     return options, ""
 
 
-def _directive(
-    name: str, said: str, options: Mapping[str, str], body: str, page: SourcePage, level: int
+def _convert_directive(
+    name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage, level: int
 ) -> str:
-    """Convert one MyST directive to Markdown. `said` is its argument, the text after `{name}`."""
-    if (found := _verbatim(name, said, options, body, page)) is not None:
-        return found
-    body = without_directives(body, page, level).strip("\n")
+    """Convert one MyST directive to Markdown. `argument` is its argument, the text after `{name}`."""
+    if (converted := _convert_verbatim(name, argument, options, body, page)) is not None:
+        return converted
+    body = convert_directives(body, page, level).strip("\n")
     classes = options.get("class", "").split()
-    if name in _CALLOUTS:
-        return callout(name, "", f"{said}\n{body}", is_folded="dropdown" in classes)
-    if name in ("admonition", "dropdown", "toggle", *_CHANGES):
-        kind = next((one for one in classes if one in _CALLOUTS), "note")
+    if name in _CALLOUT_DIRECTIVES:
+        return format_callout(name, "", f"{argument}\n{body}", is_folded="dropdown" in classes)
+    if name in ("admonition", "dropdown", "toggle", *_VERSION_NOTE_TITLES):
+        kind = next((class_name for class_name in classes if class_name in _CALLOUT_DIRECTIVES), "note")
         is_folded = name in ("dropdown", "toggle") or "dropdown" in classes
-        return callout(kind, f"{_CHANGES.get(name, '')} {said}".strip(), body, is_folded=is_folded)
+        return format_callout(
+            kind, f"{_VERSION_NOTE_TITLES.get(name, '')} {argument}".strip(), body, is_folded=is_folded
+        )
     if name in ("image", "figure"):
-        picture = f"![{literal(options.get('alt', ''))}]({destination(said)})"
+        picture = f"![{escape_markdown(options.get('alt', ''))}]({escape_link_target(argument)})"
         target = options.get("target")
-        return (f"[{picture}]({destination(target)})" if target else picture) + f"\n\n{body}\n"
+        return (f"[{picture}]({escape_link_target(target)})" if target else picture) + f"\n\n{body}\n"
     if name in ("button-link", "button-ref"):
-        return f"[{body.strip() or said}]({destination(said)})\n"
+        return f"[{body.strip() or argument}]({escape_link_target(argument)})\n"
     if name == "list-table":
         rows = re.split(r"^[*-] +(?=[*-](?: |$))", body, flags=re.MULTILINE)[1:]
         cells = [re.split(r"^ {0,4}[*-](?: |$)", row, flags=re.MULTILINE)[1:] for row in rows]
-        return bold(said) + (_table(cells, has_head=options.get("header-rows", "0") != "0") or body)
-    if name in _GROUPS:
+        return format_bold_label(argument) + (
+            _format_table(cells, has_header=options.get("header-rows", "0") != "0") or body
+        )
+    if name in _CONTAINER_DIRECTIVES:
         return f"{body}\n"
-    if name not in _TITLED:
-        page.omissions.append((COMPONENT, f"{{{name}}}"))
+    if name not in _TITLED_DIRECTIVES:
+        page.omissions.append((COMPONENT_OMISSION, f"{{{name}}}"))
     link = options.get("link")
-    return bold(f"[{said or link}]({destination(link)})" if link else said) + f"{body}\n"
+    return (
+        format_bold_label(f"[{argument or link}]({escape_link_target(link)})" if link else argument)
+        + f"{body}\n"
+    )
 
 
-def _verbatim(name: str, said: str, options: Mapping[str, str], body: str, page: SourcePage) -> str | None:
+def _convert_verbatim(
+    name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage
+) -> str | None:
     """Convert a directive whose body is not Markdown, such as code or math. Return None for any other."""
-    if name in _CODE or name == "mermaid":
-        return bold(options.get("caption", "")) + fenced(body, "mermaid" if name == "mermaid" else said)
+    if name in _CODE_DIRECTIVES or name == "mermaid":
+        return format_bold_label(options.get("caption", "")) + format_code_block(
+            body, "mermaid" if name == "mermaid" else argument
+        )
     if name == "math":
-        return "$$\n" + f"{said}\n{body}".strip() + "\n$$\n"
-    if name in _GENERATED:
+        return "$$\n" + f"{argument}\n{body}".strip() + "\n$$\n"
+    if name in _DROPPED_DIRECTIVES:
         return ""
     if name == "toctree":
-        return "" if "hidden" in options else bold(options.get("caption", "")) + _toctree(body, page)
-    if name == "raw" and said == "html":
+        return (
+            ""
+            if "hidden" in options
+            else format_bold_label(options.get("caption", "")) + _convert_toctree(body, page)
+        )
+    if name == "raw" and argument == "html":
         return f"{body}\n"
     if name == "csv-table" and "file" not in options:
         lines = filter(str.strip, [options.get("header", ""), *body.split("\n")])
         rows = [next(csv.reader([line[: csv.field_size_limit()]], skipinitialspace=True)) for line in lines]
-        return bold(said) + _table(rows, has_head="header" in options or "header-rows" in options)
+        return format_bold_label(argument) + _format_table(
+            rows, has_header="header" in options or "header-rows" in options
+        )
     # Options may select a part, and the rest was not meant for this page's readers.
-    is_whole = not any(key.startswith(("start", "end", "lines", "pyobject")) for key in options)
-    if name == "include" and is_whole and (text := page.include(said)) is not None:
+    includes_all = not any(key.startswith(("start", "end", "lines", "pyobject")) for key in options)
+    if name == "include" and includes_all and (text := page.include(argument)) is not None:
         return text
-    if name == "literalinclude" and is_whole and (code := page.site.included(said, page.path)):
-        return fenced(code[1], options.get("language", ""))
+    if name == "literalinclude" and includes_all and (code := page.site.resolve_include(argument, page.path)):
+        return format_code_block(code[1], options.get("language", ""))
     if name in ("include", "literalinclude", "eval-rst", "raw", "csv-table", "graphviz", "uml"):
-        page.omissions.append((TEMPLATE, f"{{{name}}}"))
-        return fenced(f"{{{name}}} {said or options.get('file', '')}\n{body}")
+        page.omissions.append((TEMPLATE_OMISSION, f"{{{name}}}"))
+        return format_code_block(f"{{{name}}} {argument or options.get('file', '')}\n{body}")
     return None
 
 
-def _toctree(body: str, page: SourcePage) -> str:
+def _convert_toctree(body: str, page: SourcePage) -> str:
     links = []
     for line in filter(None, map(str.strip, body.split("\n"))):
-        words, target = titled.groups() if (titled := TITLED.fullmatch(line)) else ("", line)
+        link_text, target = (
+            titled_match.groups() if (titled_match := TITLED_TARGET.fullmatch(line)) else ("", line)
+        )
         if "://" in target:
-            links.append(f"[{words or target}]({destination(target)})")
-        elif found := toctree_pages(page.site, page.path, line):
+            links.append(f"[{link_text or target}]({escape_link_target(target)})")
+        elif paths := toctree_pages(page.site, page.path, line):
             # A pattern does not give away the name of a private page.
-            links += [page.link(one, words) for one in found if "*" not in target or page.site.may_quote(one)]
+            links += [
+                page.format_link(path, link_text)
+                for path in paths
+                if "*" not in target or page.site.may_quote(path)
+            ]
         elif "*" not in target and target != "self":
-            links.append(f"[{words or target}]({destination(target)})")
+            links.append(f"[{link_text or target}]({escape_link_target(target)})")
     return "".join(f"- {link}\n" for link in links)
 
 
-def _table(rows: Sequence[Sequence[str]], *, has_head: bool) -> str:
+def _format_table(rows: Sequence[Sequence[str]], *, has_header: bool) -> str:
     if not (width := max(map(len, rows), default=0)):
         return ""
     cells = [[" ".join(cell.split()).replace("|", "\\|") for cell in row] for row in rows]
-    head = cells.pop(0) if has_head else []
-    lines = ([*head, *[""] * (width - len(head))], ["---"] * width, *cells)
+    header = cells.pop(0) if has_header else []
+    lines = ([*header, *[""] * (width - len(header))], ["---"] * width, *cells)
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
-def _role(name: str, content: str, page: SourcePage) -> str:
-    words, target = titled.groups() if (titled := TITLED.fullmatch(content)) else ("", content)
+def _convert_role(name: str, content: str, page: SourcePage) -> str:
+    link_text, target = (
+        titled_match.groups() if (titled_match := TITLED_TARGET.fullmatch(content)) else ("", content)
+    )
     name = name.removeprefix("std:")
-    if name in ("ref", "numref", "any", "eq") and (link := reference(target, words.replace("%s", ""), page)):
+    if name in ("ref", "numref", "any", "eq") and (
+        link := link_to_label(target, link_text.replace("%s", ""), page)
+    ):
         return link
     if name in ("doc", "download", "any"):
-        found = page.site.find(target, page.path)
-        return page.link(found, words) if found else f"[{words or target}]({destination(target)})"
-    if name in _ELEMENTS:
-        return page.mask(f"<{_ELEMENTS[name]}>{html.escape(content)}</{_ELEMENTS[name]}>")
+        path = page.site.resolve_link(target, page.path)
+        return (
+            page.format_link(path, link_text)
+            if path
+            else f"[{link_text or target}]({escape_link_target(target)})"
+        )
+    if name in _HTML_TAG_BY_ROLE:
+        return page.mask(f"<{_HTML_TAG_BY_ROLE[name]}>{html.escape(content)}</{_HTML_TAG_BY_ROLE[name]}>")
     if name == "math":
         return page.mask(f"${content}$")
     if name in ("guilabel", "menuselection", "strong"):
         return f"**{content.replace('-->', '→')}**"
     if name in _CODE_ROLES or name.rpartition(":")[2] in _PYTHON_ROLES:
-        return page.mask(f"`{words or target.lstrip('~')}`")
+        return page.mask(f"`{link_text or target.lstrip('~')}`")
     if name not in ("term", "abbr", "emphasis"):
-        page.omissions.append((COMPONENT, f"{{{name}}}"))
-    return literal(words or target)
+        page.omissions.append((COMPONENT_OMISSION, f"{{{name}}}"))
+    return escape_markdown(link_text or target)

@@ -18,27 +18,27 @@ from urllib.parse import unquote
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.sites.generators import Generator
-from pknd.formats.capture.sites.scripts import exported_value
-from pknd.formats.capture.sites.site import NUMBER_PREFIX, Site, bare_address, spaced_name
+from pknd.formats.capture.sites.scripts import parse_exported_value
+from pknd.formats.capture.sites.site import NUMBER_PREFIX, Site, file_name_as_title, strip_scheme
 from pknd.formats.capture.sites.sources import (
     PageHeader,
     as_list,
     as_mapping,
     as_text,
-    first_of,
-    joined_path,
-    settings_at,
-    text_at,
+    first_existing_path,
+    join_normalised,
+    read_site_file,
+    read_site_settings,
 )
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import plain_title
 
-CATEGORIES = ("_category_.json", "_category_.yml", "_category_.yaml")
-_LISTS = (".pages", ".pages.yml", ".nav.yml")
-FOLDER_ORDERS = frozenset({*CATEGORIES, *_LISTS, ".order"})
+CATEGORY_FILES = ("_category_.json", "_category_.yml", "_category_.yaml")
+_NAV_LIST_FILES = (".pages", ".pages.yml", ".nav.yml")
+FOLDER_ORDER_FILES = frozenset({*CATEGORY_FILES, *_NAV_LIST_FILES, ".order"})
 """Names of files that set the page order or the title of their folder."""
-POSITIONS = ("sidebar_position", "nav_order")
-TITLED = re.compile(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
+POSITION_FIELDS = ("sidebar_position", "nav_order")
+TITLED_TARGET = re.compile(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
 """Pattern for Sphinx's link syntax `Link text <target>`."""
 _TOCTREE = re.compile(
     r"^[ \t]*(?:```+|:::+|~~~+) *\{toctree\}(.*?)^[ \t]*(?:```|:::|~~~|\Z)"
@@ -50,7 +50,7 @@ _SIDEBAR_LINK = re.compile(
 )
 _LINE_START = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
 _WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
-_LABEL_CHARS = 60
+_MAX_LABEL_CHARS = 60
 """Maximum length of a section title in a sidebar. A longer line is treated as prose."""
 _MAX_DEPTH = 40
 _MAX_STEPS = 200_000
@@ -65,22 +65,22 @@ class MenuEntry(NamedTuple):
     page: Path | None = None
 
 
-def navigation_of(site: Site) -> list[MenuEntry]:
+def read_navigation(site: Site) -> list[MenuEntry]:
     return list(_MenuReader(site).entries())
 
 
 def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
     """Find the pages that one `line` of the Sphinx toctree in `page` names, such as `intro` or `guide/*`."""
-    name = titled[2] if (titled := TITLED.fullmatch(line)) else line
+    name = titled_match[2] if (titled_match := TITLED_TARGET.fullmatch(line)) else line
     if "*" not in name:
-        return list(filter(None, [site.document(name, page.parent)]))
-    pattern = joined_path(site.docs if name.startswith("/") else page.parent, name)
+        return list(filter(None, [site.find_menu_page(name, page.parent)]))
+    pattern = join_normalised(site.docs_folder if name.startswith("/") else page.parent, name)
     return [
         path
         for path in site.pages
         if path != page
         and ("**" in name or len(path.parts) == len(pattern.parts))
-        and any(fnmatchcase(str(one), str(pattern)) for one in (path, path.with_suffix("")))
+        and any(fnmatchcase(str(spelling), str(pattern)) for spelling in (path, path.with_suffix("")))
     ]
 
 
@@ -88,212 +88,228 @@ class _MenuReader:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._steps = 0
-        self._seen: set[Path] = set()
+        self._listed_paths: set[Path] = set()
 
     def entries(self) -> Iterator[MenuEntry]:
-        site, file = self._site, self._site.layout.navigation
+        site, file = self._site, self._site.layout.navigation_file
         if file is not None and site.generator is Generator.WIKI:
-            yield from self._sidebar(file)
+            yield from self._read_sidebar(file)
         elif file is not None and site.generator is Generator.MKDOCS:
-            settings = settings_at(file)
-            yield from self._nav(settings.get("nav") or settings.get("pages"), site.docs, 0)
+            settings = read_site_settings(file)
+            yield from self._read_mkdocs_nav(
+                settings.get("nav") or settings.get("pages"), site.docs_folder, 0
+            )
         elif file is not None and site.generator is Generator.DOCUSAURUS:
-            sidebars = {} if ".config." in file.name else as_mapping(exported_value(text_at(file)))
+            sidebars = (
+                {} if ".config." in file.name else as_mapping(parse_exported_value(read_site_file(file)))
+            )
             for sidebar in sidebars.values():
-                yield from self._docusaurus(sidebar, 0)
+                yield from self._read_docusaurus_sidebar(sidebar, 0)
         elif file is not None and file.suffix == ".yml":
-            settings = settings_at(file)
-            yield from self._toc(as_mapping(settings.get("project")).get("toc") or settings, 0)
+            settings = read_site_settings(file)
+            yield from self._read_book_toc(as_mapping(settings.get("project")).get("toc") or settings, 0)
         elif file is not None:
-            yield from self._toctree(file, "", 0)
+            yield from self._read_toctree(file, "", 0)
         elif site.generator is Generator.NONE:
             for path in sorted(site.pages, key=lambda path: (len(path.parts), path.stem != "index")):
-                if path not in self._seen and _TOCTREE.search(text_at(path)):
-                    yield from self._toctree(path, "", 0)
-        if not self._seen:
-            yield from self._contents(site.docs, 0)
+                if path not in self._listed_paths and _TOCTREE.search(read_site_file(path)):
+                    yield from self._read_toctree(path, "", 0)
+        if not self._listed_paths:
+            yield from self._read_folder(site.docs_folder, 0)
 
-    def _is_over(self, depth: int) -> bool:
+    def _exceeds_limits(self, depth: int) -> bool:
         self._steps += 1
         return depth > _MAX_DEPTH or self._steps > _MAX_STEPS
 
-    def _page(self, page: Path | None, label: str, depth: int) -> Iterator[MenuEntry]:
+    def _page_entry(self, page: Path | None, label: str, depth: int) -> Iterator[MenuEntry]:
         """Yield a table of contents entry for a page, unless the page is already listed."""
-        if page is not None and page not in self._seen:
-            self._seen.add(page)
+        if page is not None and page not in self._listed_paths:
+            self._listed_paths.add(page)
             yield MenuEntry(depth, label, page)
 
-    def _sidebar(self, file: Path) -> Iterator[MenuEntry]:
+    def _read_sidebar(self, file: Path) -> Iterator[MenuEntry]:
         """Read a wiki's sidebar, which is free Markdown or HTML. A line without a link names a section."""
-        is_quoted = PageHeader(file).title is not None
-        for line in without_comments(read_front_matter(text_at(file)).body).expandtabs(4).split("\n"):
+        may_quote = PageHeader(file).title is not None
+        for line in without_comments(read_front_matter(read_site_file(file)).body).expandtabs(4).split("\n"):
             start = _LINE_START.match(line)
-            margin, marks, bullet = start.groups() if start else ("", "", "")
-            depth = len(marks) - 8 if marks else len(margin) if bullet else -1
+            margin, heading_marks, bullet = start.groups() if start else ("", "", "")
+            depth = len(heading_marks) - 8 if heading_marks else len(margin) if bullet else -1
             links = list(_SIDEBAR_LINK.finditer(line))
-            words = plain_title(line[start.end() if start else 0 :]).rstrip(":") if is_quoted else ""
-            if not links and re.search(r"\w", words) and len(words) <= _LABEL_CHARS:
-                yield MenuEntry(depth, words)
+            label = plain_title(line[start.end() if start else 0 :]).rstrip(":") if may_quote else ""
+            if not links and re.search(r"\w", label) and len(label) <= _MAX_LABEL_CHARS:
+                yield MenuEntry(depth, label)
             for link in links:
-                page = self._linked(
+                page = self._resolve_sidebar_link(
                     link[1].rpartition("|")[2].strip() if link[1] else link[2] or link[3], file
                 )
                 # A link without a bullet belongs to the section above it.
-                own = depth if marks else max(depth, 0)
-                if page in self._site.pages and page and page not in self._seen:
-                    yield from self._page(page, spaced_name(page), own)
+                link_depth = depth if heading_marks else max(depth, 0)
+                if page in self._site.pages and page and page not in self._listed_paths:
+                    yield from self._page_entry(page, file_name_as_title(page), link_depth)
                 else:
-                    yield MenuEntry(own, "")
+                    yield MenuEntry(link_depth, "")
 
-    def _linked(self, target: str, file: Path) -> Path | None:
+    def _resolve_sidebar_link(self, target: str, file: Path) -> Path | None:
         site, name = self._site, unquote(target.partition("#")[0])
-        if bare_address(target) == target:
-            return site.find(name, file) if name else None
-        route = site.route_in(target)
+        if strip_scheme(target) == target:
+            return site.resolve_link(name, file) if name else None
+        route = site.route_of_url(target)
         if not site.addresses:
             # The wiki's own address is the one that the sidebar names most.
             wiki, _, rest = name.partition("/wiki/")
-            route = rest if rest and wiki == self._own_wiki else None
-        return None if route is None else site.at_route(route)
+            route = rest if rest and wiki == self._own_wiki_address else None
+        return None if route is None else site.find_by_route(route)
 
     @cached_property
-    def _own_wiki(self) -> str:
-        file = self._site.layout.navigation
-        named = Counter(_WIKI_ADDRESS.findall(text_at(file) if file else ""))
-        return next((wiki for wiki, count in named.most_common(1) if count > 1), "")
+    def _own_wiki_address(self) -> str:
+        file = self._site.layout.navigation_file
+        address_counts = Counter(_WIKI_ADDRESS.findall(read_site_file(file) if file else ""))
+        return next((wiki for wiki, count in address_counts.most_common(1) if count > 1), "")
 
-    def _nav(self, value: Value, folder: Path, depth: int, label: str = "") -> Iterator[MenuEntry]:
+    def _read_mkdocs_nav(
+        self, value: Value, folder: Path, depth: int, label: str = ""
+    ) -> Iterator[MenuEntry]:
         """Yield table of contents entries for a MkDocs menu: the `nav` setting in mkdocs.yml or `.pages`."""
-        if self._is_over(depth):
+        if self._exceeds_limits(depth):
             return
         if isinstance(value, dict):
-            for key, inner in value.items():
-                yield from self._nav(inner, folder, depth, key)
+            for key, nested in value.items():
+                yield from self._read_mkdocs_nav(nested, folder, depth, key)
         elif isinstance(value, list):
             if label:
                 yield MenuEntry(depth, label)
-            named = {
-                joined_path(folder, as_text(name))
-                for one in value
-                for name in (one.values() if isinstance(one, dict) else (one,))
+            explicit_paths = {
+                join_normalised(folder, as_text(name))
+                for nav_entry in value
+                for name in (nav_entry.values() if isinstance(nav_entry, dict) else (nav_entry,))
             }
-            for one in value:
-                if as_text(one).startswith(("...", "*")):
-                    for child in self._sorted(folder):
-                        if child not in named and _is_rest(child, as_text(one)):
-                            yield from self._child(child, "", depth + bool(label))
+            for nav_entry in value:
+                if as_text(nav_entry).startswith(("...", "*")):
+                    for child in self._sorted_children(folder):
+                        if child not in explicit_paths and _matches_wildcard(child, as_text(nav_entry)):
+                            yield from self._read_page_or_folder(child, "", depth + bool(label))
                 else:
-                    yield from self._nav(one, folder, depth + bool(label))
+                    yield from self._read_mkdocs_nav(nav_entry, folder, depth + bool(label))
         elif value:
-            path = joined_path(folder, value.partition("#")[0])
-            found = path if path in self._children else self._site.document(value, folder)
-            yield from self._child(found, label, depth) if found else ()
+            path = join_normalised(folder, value.partition("#")[0])
+            target = path if path in self._children_by_folder else self._site.find_menu_page(value, folder)
+            yield from self._read_page_or_folder(target, label, depth) if target else ()
 
-    def _docusaurus(self, value: Value, depth: int) -> Iterator[MenuEntry]:
+    def _read_docusaurus_sidebar(self, value: Value, depth: int) -> Iterator[MenuEntry]:
         site, item = self._site, as_mapping(value)
-        if self._is_over(depth):
+        if self._exceeds_limits(depth):
             return
         if isinstance(value, str):
-            yield from self._page(site.document(value, site.docs), "", depth)
+            yield from self._page_entry(site.find_menu_page(value, site.docs_folder), "", depth)
         elif isinstance(value, list):
-            for one in value:
-                yield from self._docusaurus(one, depth + 1)
+            for child in value:
+                yield from self._read_docusaurus_sidebar(child, depth + 1)
         elif item.get("type") == "autogenerated":
-            yield from self._contents(joined_path(site.docs, as_text(item.get("dirName"))), depth)
+            yield from self._read_folder(
+                join_normalised(site.docs_folder, as_text(item.get("dirName"))), depth
+            )
         elif "items" in item:
             yield MenuEntry(depth, as_text(item.get("label")))
-            yield from self._docusaurus([as_mapping(item.get("link")).get("id"), item["items"]], depth)
+            yield from self._read_docusaurus_sidebar(
+                [as_mapping(item.get("link")).get("id"), item["items"]], depth
+            )
         elif "type" in item or "id" in item:
-            yield from self._docusaurus(item.get("id"), depth)
+            yield from self._read_docusaurus_sidebar(item.get("id"), depth)
         else:
             for label, items in item.items():
-                yield from self._docusaurus({"label": label, "items": items}, depth)
+                yield from self._read_docusaurus_sidebar({"label": label, "items": items}, depth)
 
-    def _toc(self, value: Value, depth: int) -> Iterator[MenuEntry]:
+    def _read_book_toc(self, value: Value, depth: int) -> Iterator[MenuEntry]:
         """Read Jupyter Book's _toc.yml, or the `toc` of myst.yml."""
         site = self._site
         for item in map(as_mapping, as_list(value) or [value]):
-            if self._is_over(depth):
+            if self._exceeds_limits(depth):
                 return
             label = as_text(item.get("title") or item.get("caption"))
             name = as_text(next(filter(None, map(item.get, ("root", "file", "glob", "pattern"))), None))
-            for page in toctree_pages(site, site.docs / "_toc", name) if name else ():
-                yield from self._page(page, label, depth)
+            for page in toctree_pages(site, site.docs_folder / "_toc", name) if name else ():
+                yield from self._page_entry(page, label, depth)
             if not name:
                 yield MenuEntry(depth, label)
             for key in ("parts", "chapters", "sections", "subtrees", "entries", "children"):
-                yield from self._toc(item[key], depth + 1) if item.get(key) else ()
+                yield from self._read_book_toc(item[key], depth + 1) if item.get(key) else ()
 
-    def _toctree(self, page: Path, label: str, depth: int) -> Iterator[MenuEntry]:
-        if page in self._seen or self._is_over(depth):
+    def _read_toctree(self, page: Path, label: str, depth: int) -> Iterator[MenuEntry]:
+        if page in self._listed_paths or self._exceeds_limits(depth):
             return
-        yield from self._page(page, label, depth)
-        for tree in _TOCTREE.finditer(without_comments(text_at(page))):
+        yield from self._page_entry(page, label, depth)
+        for tree in _TOCTREE.finditer(without_comments(read_site_file(page))):
             lines = [line.strip() for line in (tree[1] or tree[2] or "").splitlines()]
             options = dict(line.lstrip(":").partition(":")[::2] for line in lines)
-            is_quoted = PageHeader(page).title is not None
-            yield MenuEntry(depth + 1, options.get("caption", "").strip() if is_quoted else "")
-            named = [one for line in lines if line for one in toctree_pages(self._site, page, line)]
-            for child in reversed(named) if "reversed" in options else named:
-                yield from self._toctree(child, "", depth + 2)
+            may_quote = PageHeader(page).title is not None
+            yield MenuEntry(depth + 1, options.get("caption", "").strip() if may_quote else "")
+            child_pages = [
+                child_page for line in lines if line for child_page in toctree_pages(self._site, page, line)
+            ]
+            for child in reversed(child_pages) if "reversed" in options else child_pages:
+                yield from self._read_toctree(child, "", depth + 2)
 
     @cached_property
-    def _children(self) -> dict[Path, dict[Path, None]]:
+    def _children_by_folder(self) -> dict[Path, dict[Path, None]]:
         """Map from each folder that has pages below it to the pages and subfolders directly in it."""
-        found = defaultdict[Path, dict[Path, None]](dict)
+        children = defaultdict[Path, dict[Path, None]](dict)
         for path in self._site.pages:
-            while path != self._site.docs and path.is_relative_to(self._site.docs):
-                is_known = path.parent in found
-                found[path.parent][path] = None
-                path = self._site.docs if is_known else path.parent
-        return dict(found)
+            while path != self._site.docs_folder and path.is_relative_to(self._site.docs_folder):
+                is_known = path.parent in children
+                children[path.parent][path] = None
+                path = self._site.docs_folder if is_known else path.parent
+        return dict(children)
 
-    def _child(self, path: Path, label: str, depth: int) -> Iterator[MenuEntry]:
-        if path not in self._children:
-            yield from self._page(path, label, depth)
-        elif path not in self._seen:
-            self._seen.add(path)
+    def _read_page_or_folder(self, path: Path, label: str, depth: int) -> Iterator[MenuEntry]:
+        if path not in self._children_by_folder:
+            yield from self._page_entry(path, label, depth)
+        elif path not in self._listed_paths:
+            self._listed_paths.add(path)
             settings = _folder_settings(path)
             yield MenuEntry(depth, label or as_text(settings.get("label") or settings.get("title")))
-            yield from self._contents(path, depth + 1)
+            yield from self._read_folder(path, depth + 1)
 
-    def _contents(self, folder: Path, depth: int) -> Iterator[MenuEntry]:
+    def _read_folder(self, folder: Path, depth: int) -> Iterator[MenuEntry]:
         """Yield table of contents entries for the pages and subfolders of `folder`.
 
         A file such as `.order`, or a front matter field such as `sidebar_position`, sets their order.
         """
         settings = _folder_settings(folder)
-        listed = as_list(settings.get("nav") or settings.get("arrange"))
-        for name in text_at(folder / ".order").split("\n"):
-            listed += [f"{name.strip()}.md", name.strip()] if name.strip() else []
-        yield from self._nav([*listed, "..."], folder, depth)
+        nav_entries = as_list(settings.get("nav") or settings.get("arrange"))
+        for name in read_site_file(folder / ".order").split("\n"):
+            nav_entries += [f"{name.strip()}.md", name.strip()] if name.strip() else []
+        yield from self._read_mkdocs_nav([*nav_entries, "..."], folder, depth)
 
-    def _sorted(self, folder: Path) -> list[Path]:
-        def key(path: Path) -> tuple[float, bool, str]:
-            is_folder = path in self._children
+    def _sorted_children(self, folder: Path) -> list[Path]:
+        def sort_key(path: Path) -> tuple[float, bool, str]:
+            is_folder = path in self._children_by_folder
             if is_folder:
-                stated = as_text(_folder_settings(path).get("position"))
-                front = self._site.pages.get(self._site.document(".", path) or path)
+                position_text = as_text(_folder_settings(path).get("position"))
+                header = self._site.pages.get(self._site.find_menu_page(".", path) or path)
             else:
-                stated, front = "", self._site.pages[path]
-            fields = front.fields if front else {}
-            stated = stated or next(filter(None, map(fields.get, POSITIONS)), "")
-            if not stated and not is_mkdocs and (prefix := NUMBER_PREFIX.match(path.name)):
-                stated = prefix[1]
-            position = float(stated) if re.fullmatch(r"-?[0-9]{1,9}(?:\.[0-9]+)?", stated) else math.inf
+                position_text, header = "", self._site.pages[path]
+            fields = header.fields if header else {}
+            position_text = position_text or next(filter(None, map(fields.get, POSITION_FIELDS)), "")
+            if not position_text and not is_mkdocs and (prefix := NUMBER_PREFIX.match(path.name)):
+                position_text = prefix[1]
+            position = (
+                float(position_text)
+                if re.fullmatch(r"-?[0-9]{1,9}(?:\.[0-9]+)?", position_text)
+                else math.inf
+            )
             return position, is_folder and is_mkdocs, path.name.casefold()
 
         is_mkdocs = self._site.generator is Generator.MKDOCS
         is_reversed = _folder_settings(folder).get("order") == "desc"
-        return sorted(self._children.get(folder, ()), key=key, reverse=is_reversed)
+        return sorted(self._children_by_folder.get(folder, ()), key=sort_key, reverse=is_reversed)
 
 
 def _folder_settings(folder: Path) -> dict[str, Value]:
-    file = first_of(folder, (*CATEGORIES, *_LISTS))
-    return {} if file is None else settings_at(file)
+    file = first_existing_path(folder, (*CATEGORY_FILES, *_NAV_LIST_FILES))
+    return {} if file is None else read_site_settings(file)
 
 
-def _is_rest(path: Path, entry: str) -> bool:
+def _matches_wildcard(path: Path, entry: str) -> bool:
     """Tell whether a file matches a wildcard in a MkDocs menu, such as `...` or `... | intro-*.md`.
 
     Such an entry stands for the pages that the menu does not list by name.

@@ -11,99 +11,99 @@ _TOKEN = re.compile(
     r"""|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|\.\.\.|[\w$]+|\S)""",
     re.DOTALL,
 )
-_OPENING, _CLOSING = ("{", "[", "("), ("}", "]", ")")
+_OPENING_BRACKETS, _CLOSING_BRACKETS = ("{", "[", "("), ("}", "]", ")")
 _MAX_DEPTH = 40
 
 
-def exported_value(source: str) -> Value:
+def parse_exported_value(source: str) -> Value:
     """Parse the data that a JavaScript file exports, as in `module.exports = {docs: ["intro"]}`.
 
     Without an export, use the last object that the file assigns. Function calls are not run, and give None.
     """
-    return _Script(source).exported()
+    return _ScriptParser(source).parse_export()
 
 
-class _Script:
+class _ScriptParser:
     def __init__(self, source: str) -> None:
-        self._tokens = [word for word in _TOKEN.findall(source) if word]
-        self._at = 0
-        self._named: dict[str, Value] = {}
+        self._tokens = [token for token in _TOKEN.findall(source) if token]
+        self._position = 0
+        self._variables: dict[str, Value] = {}
         # Spreading a list into the next one twice, again and again, would fill the memory.
-        self._room = len(self._tokens)
+        self._spread_budget = len(self._tokens)
 
-    def exported(self) -> Value:
+    def parse_export(self) -> Value:
         if self._peek() in ("{", "["):
-            return self._value(0)
-        name, last = "", None
-        while word := self._take():
-            if word in ("const", "let", "var"):
-                name = self._take()
-            elif word == "exports":
-                name = word
-            elif word in ("=", "default"):
-                value = self._named[name if word == "=" else "exports"] = self._value(0)
-                last = value if isinstance(value, dict) else last
-        return self._named.get("exports") or last
+            return self._parse_value(0)
+        name, last_object = "", None
+        while token := self._next_token():
+            if token in ("const", "let", "var"):
+                name = self._next_token()
+            elif token == "exports":
+                name = token
+            elif token in ("=", "default"):
+                value = self._variables[name if token == "=" else "exports"] = self._parse_value(0)
+                last_object = value if isinstance(value, dict) else last_object
+        return self._variables.get("exports") or last_object
 
-    def _value(self, level: int) -> Value:
-        if self._peek() in (*_CLOSING, ",", "") or level > _MAX_DEPTH:
+    def _parse_value(self, level: int) -> Value:
+        if self._peek() in (*_CLOSING_BRACKETS, ",", "") or level > _MAX_DEPTH:
             return None
-        word = self._take()
-        if word == "[":
-            return self._list(level + 1)
-        if word == "{":
-            return self._object(level + 1)
-        if word == "(":
-            self._at -= 1
-        return _text(word) if word[0] in "\"'`" else self._named.get(word)
+        token = self._next_token()
+        if token == "[":
+            return self._parse_list(level + 1)
+        if token == "{":
+            return self._parse_object(level + 1)
+        if token == "(":
+            self._position -= 1
+        return _unquote_token(token) if token[0] in "\"'`" else self._variables.get(token)
 
-    def _list(self, level: int) -> Value:
-        found: list[Value] = []
-        while self._peek() not in (*_CLOSING, ""):
+    def _parse_list(self, level: int) -> Value:
+        values: list[Value] = []
+        while self._peek() not in (*_CLOSING_BRACKETS, ""):
             if self._peek() != "...":
-                found.append(self._value(level))
-            elif isinstance(more := self._spread(level), list):
-                found += more
-            self._end_entry()
-        self._take()
-        return found
+                values.append(self._parse_value(level))
+            elif isinstance(spread := self._parse_spread(level), list):
+                values += spread
+            self._skip_to_next_entry()
+        self._next_token()
+        return values
 
-    def _object(self, level: int) -> Value:
-        found: dict[str, Value] = {}
-        while self._peek() not in (*_CLOSING, ""):
+    def _parse_object(self, level: int) -> Value:
+        properties: dict[str, Value] = {}
+        while self._peek() not in (*_CLOSING_BRACKETS, ""):
             if self._peek() == "...":
-                found |= more if isinstance(more := self._spread(level), dict) else {}
-            elif self._peek() not in _OPENING:
-                key = _text(self._take())
-                has_value = self._peek() == ":" and self._take()
-                found[key] = self._value(level) if has_value else self._named.get(key)
-            self._end_entry()
-        self._take()
-        return found
+                properties |= spread if isinstance(spread := self._parse_spread(level), dict) else {}
+            elif self._peek() not in _OPENING_BRACKETS:
+                key = _unquote_token(self._next_token())
+                has_value = self._peek() == ":" and self._next_token()
+                properties[key] = self._parse_value(level) if has_value else self._variables.get(key)
+            self._skip_to_next_entry()
+        self._next_token()
+        return properties
 
-    def _spread(self, level: int) -> Value:
-        self._take()
-        value = self._value(level)
-        self._room -= len(value or ())
-        return value if self._room >= 0 else None
+    def _parse_spread(self, level: int) -> Value:
+        self._next_token()
+        value = self._parse_value(level)
+        self._spread_budget -= len(value or ())
+        return value if self._spread_budget >= 0 else None
 
-    def _end_entry(self) -> None:
+    def _skip_to_next_entry(self) -> None:
         """Skip the rest of the current JavaScript array item or object property, including its comma."""
         depth = 0
-        while (word := self._peek()) and (depth or word not in _CLOSING):
-            self._take()
-            if word == "," and not depth:
+        while (token := self._peek()) and (depth or token not in _CLOSING_BRACKETS):
+            self._next_token()
+            if token == "," and not depth:
                 return
-            depth += (word in _OPENING) - (word in _CLOSING)
+            depth += (token in _OPENING_BRACKETS) - (token in _CLOSING_BRACKETS)
 
     def _peek(self) -> str:
-        return self._tokens[self._at] if self._at < len(self._tokens) else ""
+        return self._tokens[self._position] if self._position < len(self._tokens) else ""
 
-    def _take(self) -> str:
-        word = self._peek()
-        self._at += 1
-        return word
+    def _next_token(self) -> str:
+        token = self._peek()
+        self._position += 1
+        return token
 
 
-def _text(word: str) -> str:
-    return re.sub(r"\\(.)", r"\1", word[1:-1]) if word[:1] in "\"'`" else word
+def _unquote_token(token: str) -> str:
+    return re.sub(r"\\(.)", r"\1", token[1:-1]) if token[:1] in "\"'`" else token

@@ -19,23 +19,23 @@ from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import read_error, unless_absent
+from pknd.formats.capture.files.unreadable import read_error, suppress_missing
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import leading_heading
 
-EXCLUDING = ("exclude_docs", "draft_docs")
+EXCLUDE_SETTINGS = ("exclude_docs", "draft_docs")
 """The settings by which MkDocs leaves out pages."""
-EXCLUDING_FILES = ("mkdocs.yml", "mkdocs.yaml", "conf.py")
+FILES_WITH_EXCLUDES = ("mkdocs.yml", "mkdocs.yaml", "conf.py")
 
 
-def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool = False) -> str:
+def read_site_file(path: Path, max_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool = False) -> str:
     """Read the beginning of a text file. A symbolic link is not followed."""
     data = b""
-    with suppress(ValueError, *(() if strict else (OSError,))), unless_absent(path):
+    with suppress(ValueError, *(() if strict else (OSError,))), suppress_missing(path):
         if not path.is_symlink() and path.is_file():
             with open_regular(path) as file:
-                data = file.read(most_bytes)
+                data = file.read(max_bytes)
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError:
@@ -43,30 +43,30 @@ def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool
     return text.replace("\r\n", "\n")
 
 
-def settings_at(path: Path, *, strict: bool = False) -> dict[str, Value]:
+def read_site_settings(path: Path, *, strict: bool = False) -> dict[str, Value]:
     """Read a YAML or JSON mapping. All values are strings, and tags such as `!ENV` have no effect."""
-    text = text_at(path, strict=strict)
+    text = read_site_file(path, strict=strict)
     try:
         # Tabs indent JSON, and YAML refuses them.
-        found = yaml.load(text.expandtabs(2), yaml.BaseLoader)  # noqa: S506 - it makes no objects
+        settings = yaml.load(text.expandtabs(2), yaml.BaseLoader)  # noqa: S506 - it makes no objects
     except (yaml.YAMLError, RecursionError):
-        if strict and any(key in text for key in EXCLUDING):
+        if strict and any(key in text for key in EXCLUDE_SETTINGS):
             raise read_error(path, "it is not valid YAML") from None
         return {}
-    return found if isinstance(found, dict) else {}
+    return settings if isinstance(settings, dict) else {}
 
 
-def names_in(folder: Path, *, strict: bool = False) -> frozenset[str]:
-    with suppress(*(() if strict else (OSError,))), unless_absent(folder):
+def list_folder_names(folder: Path, *, strict: bool = False) -> frozenset[str]:
+    with suppress(*(() if strict else (OSError,))), suppress_missing(folder):
         return frozenset(os.listdir(folder))  # noqa: PTH208 - only the names are needed
     return frozenset()
 
 
-def first_of(folder: Path, names: Iterable[str]) -> Path | None:
+def first_existing_path(folder: Path, names: Iterable[str]) -> Path | None:
     return next((folder / name for name in names if os.path.lexists(folder / name)), None)
 
 
-def joined_path(folder: Path, relative: str) -> Path:
+def join_normalised(folder: Path, relative: str) -> Path:
     return Path(os.path.normpath(f"{folder}/{relative}"))
 
 
@@ -90,7 +90,9 @@ class PageHeader:
 
     @cached_property
     def fields(self) -> dict[str, str]:
-        return {one.name: as_text(one.value) for one in read_front_matter(text_at(self.path)).entries}
+        return {
+            entry.name: as_text(entry.value) for entry in read_front_matter(read_site_file(self.path)).entries
+        }
 
     @cached_property
     def title(self) -> str | None:
@@ -98,20 +100,20 @@ class PageHeader:
 
         None if the page is unreadable or has a restricted audience, so other pages must not show its title.
         """
-        found = self.shared()
-        if found is None:
+        parsed = self.parse_if_quotable()
+        if parsed is None:
             return None
         return (
-            found.stated_title
-            or leading_heading(without_comments(found.text or ""))[1]
-            or found.heading
+            parsed.stated_title
+            or leading_heading(without_comments(parsed.text or ""))[1]
+            or parsed.heading
             or ""
         )
 
-    def shared(self) -> ParsedContent | None:
+    def parse_if_quotable(self) -> ParsedContent | None:
         """Parse the page so that other pages can quote it. Return None if it is unreadable or restricted."""
         try:
-            found = capture_file(self.path)
+            parsed = capture_file(self.path)
         except DomainError:
             return None
-        return found if found.audience in (None, "public") and found.circle is None else None
+        return parsed if parsed.audience in (None, "public") and parsed.circle is None else None

@@ -8,15 +8,15 @@ from textwrap import indent
 from urllib.parse import unquote
 
 from pknd.formats.capture.sites.source_page import (
-    TEMPLATE,
+    TEMPLATE_OMISSION,
     SourcePage,
-    bold,
-    destination,
-    literal,
+    escape_link_target,
+    escape_markdown,
+    format_bold_label,
     replace_between,
 )
 
-_COMMENTS = [
+_COMMENT_DELIMITERS = [
     (re.compile(begin), re.compile(end))
     for begin, end in (
         (r"\{%-?\s*comment\b[^%{}]*%\}", r"\{%-?\s*endcomment\s*-?%\}"),  # Liquid
@@ -29,105 +29,118 @@ _COMMENTS = [
         (r"\{::comment\}", r"\{:/(?:comment)?\}"),  # kramdown
     )
 ]
-_TAG = re.compile(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
-_CAPTIONED = re.compile(
+_TEMPLATE_TAG = re.compile(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
+_CAPTIONED_TAG = re.compile(
     r"\{% *(embed|file|content-ref) ((?>[^%\n]|%(?!\})){0,2000}+)%\}((?>[^{]|\{(?!%))*+)\{% *end\1 *%\}"
 )
 _ATTRIBUTE = re.compile(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
-_FRAMES = ("tabs", "tab", "stepper", "step", "columns", "column", "code", "updates", "update")
-_RENDERED = ("hint", "endhint", "link", "post_url")
+_LAYOUT_TAGS = ("tabs", "tab", "stepper", "step", "columns", "column", "code", "updates", "update")
+_SUPPORTED_TAGS = ("hint", "endhint", "link", "post_url")
 _PLACEHOLDER = re.compile(
     r"\{\{(?<![$\\]..)(?!\s*site\.(?:base)?url)[<%-]?\s*/?([^\s{}|(>%]{1,60})[^{}]{0,400}\}\}"
 )
-_SNIPPET = re.compile(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
-_BLOCK = re.compile(r"^([ \t]*)/{3,}(?: *([\w-]+)(?: *\| *(.*))?)?[ \t]*$(?:\n\1 {4}\w+: .*)*", re.MULTILINE)
-_KEYS = re.compile(r"(?<![\w+])\+\+([a-z0-9-]+(?:\+[a-z0-9-]+)*)\+\+(?![\w+])")
-_OUTLINE = re.compile(r"^(?:\[TOC\]|\[\[_TOC_\]\]|\[\[_TOSP_\]\])[ \t]*$", re.MULTILINE)
+_SNIPPET_INCLUDE = re.compile(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
+_SLASH_BLOCK = re.compile(
+    r"^([ \t]*)/{3,}(?: *([\w-]+)(?: *\| *(.*))?)?[ \t]*$(?:\n\1 {4}\w+: .*)*", re.MULTILINE
+)
+_KEYBOARD_KEYS = re.compile(r"(?<![\w+])\+\+([a-z0-9-]+(?:\+[a-z0-9-]+)*)\+\+(?![\w+])")
+_TOC_MARKER = re.compile(r"^(?:\[TOC\]|\[\[_TOC_\]\]|\[\[_TOSP_\]\])[ \t]*$", re.MULTILINE)
 
 
-def without_template_comments(text: str, page: SourcePage) -> str:
-    for begin, end in _COMMENTS:
+def remove_template_comments(text: str, page: SourcePage) -> str:
+    for begin, end in _COMMENT_DELIMITERS:
         text = replace_between(text, begin, end, lambda _, inner: page.drop_comment(inner))
     return text
 
 
-def without_tags(text: str, page: SourcePage) -> str:
+def convert_template_tags(text: str, page: SourcePage) -> str:
     """Convert template tags such as `{% embed … %}` to Markdown. List unknown ones in the import's report."""
-    text = _CAPTIONED.sub(lambda found: _link(found[1], found[2], found[3], page), text)
-    return _TAG.sub(partial(_tag, page=page), text)
+    text = _CAPTIONED_TAG.sub(lambda match: _convert_link_tag(match[1], match[2], match[3], page), text)
+    return _TEMPLATE_TAG.sub(partial(_convert_tag, page=page), text)
 
 
-def count_placeholders(text: str, page: SourcePage) -> None:
+def report_placeholders(text: str, page: SourcePage) -> None:
     """List unfilled shortcodes and template variables, such as `{{ version }}`, in the import's report.
 
     Hugo's `{{< ref … >}}` links are not listed, because pkn resolves them.
     """
     page.omissions += [
-        (TEMPLATE, f"{{{{ {name} }}}}") for name in _PLACEHOLDER.findall(text) if "ref" not in name[-3:]
+        (TEMPLATE_OMISSION, f"{{{{ {name} }}}}")
+        for name in _PLACEHOLDER.findall(text)
+        if "ref" not in name[-3:]
     ]
 
 
-def without_extensions(text: str, page: SourcePage) -> str:
+def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
     """Convert MkDocs `///` blocks and `++ctrl+c++` keys to syntax that pkn's renderer supports."""
-    ends: list[str] = []
+    closing_marks: list[str] = []
 
-    def block(found: re.Match[str]) -> str:
-        margin, kind, title = found[1], found[2], found[3] or ""
+    def convert_block(match: re.Match[str]) -> str:
+        margin, kind, title = match[1], match[2], match[3] or ""
         if not kind:
-            return margin + ends.pop() if ends else found[0]
+            return margin + closing_marks.pop() if closing_marks else match[0]
         is_plain = kind in ("tab", "html", "define") or kind.endswith("caption")
-        ends.append("" if is_plain else ":::")
+        closing_marks.append("" if is_plain else ":::")
         if is_plain:
-            return indent(bold(title if kind == "tab" else ""), margin)
+            return indent(format_bold_label(title if kind == "tab" else ""), margin)
         return f"{margin}:::{'note' if kind == 'admonition' else kind} {title}".rstrip()
 
-    def keys(found: re.Match[str]) -> str:
-        return "+".join(f"<kbd>{key.title()}</kbd>" for key in found[1].split("+"))
+    def convert_keys(match: re.Match[str]) -> str:
+        return "+".join(f"<kbd>{key.title()}</kbd>" for key in match[1].split("+"))
 
-    return _KEYS.sub(keys, _BLOCK.sub(block, text))
-
-
-def with_snippets(text: str, page: SourcePage) -> str:
-    def snippet(found: re.Match[str]) -> str:
-        if (included := page.include(found[2])) is None:
-            page.omissions.append((TEMPLATE, "--8<--"))
-        return found[0] if included is None else indent(included, found[1])
-
-    return _SNIPPET.sub(snippet, text)
+    return _KEYBOARD_KEYS.sub(convert_keys, _SLASH_BLOCK.sub(convert_block, text))
 
 
-def without_outline(text: str) -> str:
+def include_snippets(text: str, page: SourcePage) -> str:
+    def include_snippet(match: re.Match[str]) -> str:
+        if (included := page.include(match[2])) is None:
+            page.omissions.append((TEMPLATE_OMISSION, "--8<--"))
+        return match[0] if included is None else indent(included, match[1])
+
+    return _SNIPPET_INCLUDE.sub(include_snippet, text)
+
+
+def remove_toc_markers(text: str) -> str:
     """Remove table of contents markers such as `[TOC]`, since pkn shows an outline beside each page."""
-    return _OUTLINE.sub("", text)
+    return _TOC_MARKER.sub("", text)
 
 
-def _tag(found: re.Match[str], page: SourcePage) -> str:
-    name, rest = found[1], found[2]
+def _convert_tag(match: re.Match[str], page: SourcePage) -> str:
+    name, arguments = match[1], match[2]
     if name in ("embed", "file", "page-ref", "content-ref"):
-        return _link(name, rest, "", page)
-    if name.removeprefix("end") in _FRAMES:
-        return bold(literal(_attributes(rest).get("title", "")))
+        return _convert_link_tag(name, arguments, "", page)
+    if name.removeprefix("end") in _LAYOUT_TAGS:
+        return format_bold_label(escape_markdown(_parse_attributes(arguments).get("title", "")))
     if name in ("include", "include_relative", "include-markdown"):
-        included = page.include(rest.strip(" -").strip("\"'"))
+        included = page.include(arguments.strip(" -").strip("\"'"))
         if included is not None:
             return included
-    if name not in _RENDERED and not name.startswith("end"):
-        page.omissions.append((TEMPLATE, f"{{% {name} %}}"))
-    return found[0]
+    if name not in _SUPPORTED_TAGS and not name.startswith("end"):
+        page.omissions.append((TEMPLATE_OMISSION, f"{{% {name} %}}"))
+    return match[0]
 
 
-def _attributes(written: str) -> dict[str, str]:
-    return {name: double or single for name, double, single in _ATTRIBUTE.findall(written)}
+def _parse_attributes(attribute_text: str) -> dict[str, str]:
+    return {
+        name: double_quoted or single_quoted
+        for name, double_quoted, single_quoted in _ATTRIBUTE.findall(attribute_text)
+    }
 
 
-def _link(name: str, written: str, caption: str, page: SourcePage) -> str:
+def _convert_link_tag(name: str, attribute_text: str, caption: str, page: SourcePage) -> str:
     """Convert a GitBook tag that embeds a URL, a file or another page into a Markdown link."""
-    said = _attributes(written)
-    target = (said.get("url") or said.get("src") or said.get("page") or "").strip("<>")
-    words = " ".join((caption or said.get("caption", "")).split())
-    if name.endswith("-ref") and (found := page.site.find(unquote(target.partition("#")[0]), page.path)):
-        return f"\n{page.link(found, fragment=target.partition('#')[2])}\n"
-    shown = literal(unquote(target.rpartition("/")[2]) if name == "file" else target)
-    if "](" in words:
-        return f"\n{words}\n" if name.endswith("-ref") else f"\n[{shown}]({destination(target)}) {words}\n"
-    return f"\n[{words or shown}]({destination(target)})\n"
+    attributes = _parse_attributes(attribute_text)
+    target = (attributes.get("url") or attributes.get("src") or attributes.get("page") or "").strip("<>")
+    link_text = " ".join((caption or attributes.get("caption", "")).split())
+    if name.endswith("-ref") and (
+        path := page.site.resolve_link(unquote(target.partition("#")[0]), page.path)
+    ):
+        return f"\n{page.format_link(path, fragment=target.partition('#')[2])}\n"
+    default_text = escape_markdown(unquote(target.rpartition("/")[2]) if name == "file" else target)
+    if "](" in link_text:
+        return (
+            f"\n{link_text}\n"
+            if name.endswith("-ref")
+            else f"\n[{default_text}]({escape_link_target(target)}) {link_text}\n"
+        )
+    return f"\n[{link_text or default_text}]({escape_link_target(target)})\n"

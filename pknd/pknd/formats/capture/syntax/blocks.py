@@ -18,7 +18,7 @@ from pknd.formats.capture.syntax import extensions
 from pknd.formats.capture.syntax.elements import BLOCK_TAG, TAG, is_markup
 
 
-class Kind(Enum):
+class StretchKind(Enum):
     """Kind of a stretch of text."""
 
     PROSE = auto()
@@ -35,34 +35,34 @@ class Kind(Enum):
 class Stretch(NamedTuple):
     begin: int
     end: int
-    kind: Kind
+    kind: StretchKind
 
 
-_QUOTE, _ITEM, _ADMONITION, _DESCRIPTION, _OTHER = ">-!: "
+_QUOTE_MARK, _LIST_ITEM_MARK, _ADMONITION_MARK, _DESCRIPTION_MARK, _OTHER_MARK = ">-!: "
 FENCE = r"`{3,}+(?=[^`]*$)|~{3,}"
-_NUMBER = r"[0-9]{1,9}[.)]"
-_OPENING = lazy_pattern(
+_LIST_NUMBER = r"[0-9]{1,9}[.)]"
+_BLOCK_OPENING = lazy_pattern(
     rf"(?P<fence>{FENCE})|(?P<quote>>(?!>{{6}}$) ?)"
     r"|(?P<line>#{1,6}(?: |$)|(?P<rule>[-*_])(?> *(?P=rule)){2,}+$|[<>]{7}$)"
-    rf"|(?P<item>[-*+]|{_NUMBER})(?: {{1,4}}(?! )| |$)"
+    rf"|(?P<item>[-*+]|{_LIST_NUMBER})(?: {{1,4}}(?! )| |$)"
     r"|(?:!!!|\?\?\?\+?+)(?P<admonition> *+)(?=.)|(?P<footnote>\[\^[^\] ]+\]: *)"
-    rf"|(?P<tab>(?:{extensions.TAB.pattern}|{extensions.ELEMENT.pattern})$)"
+    rf"|(?P<tab>(?:{extensions.CONTENT_TAB.pattern}|{extensions.MARKDOWN_ELEMENT.pattern})$)"
     r"|(?P<html><)|(?P<callout>:::|\{% *(?:end)?hint)|(?P<formula>\$\$)|(?P<description>[:~] )"
 )
-_UNDERLINE = re.compile(r"=+|-+")
+_HEADING_UNDERLINE = re.compile(r"=+|-+")
 _TABLE_RULE = re.compile(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
-_BAR = re.compile(r"\|(?<!\\\|)")
-_DEFINITION = re.compile(
+_CELL_SEPARATOR = re.compile(r"\|(?<!\\\|)")
+_LINK_DEFINITION = re.compile(
     r"""\[(?>[^\[\]\\]|\\.){1,999}+\]:\s*+(?:<[^<>]*>|[^\s<]\S*+)"""
     r"""(?:\s+(?:"(?>[^"\\]|\\.)*+"|'(?>[^'\\]|\\.)*+'|\([^()]*\)))?$""",
     re.MULTILINE,
 )
-_RAW = re.compile(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
-_RAW_END = re.compile(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
-_COMMENT_END, _DECLARATION_END, _BLANK = re.compile("-->"), re.compile(">"), re.compile("^$")
+_RAW_HTML_START = re.compile(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
+_RAW_HTML_END = re.compile(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
+_COMMENT_END, _DECLARATION_END, _BLANK_LINE = re.compile("-->"), re.compile(">"), re.compile("^$")
 _FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
 _DIAGRAM_END = re.compile(r"^ *:{3,}$")
-_FIELDS_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
+_FRONT_MATTER_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
 _MAX_DEPTH = 60
 """Limit on nested containers. The renderer shows a deeper text as it was written."""
 _MAX_HEADING_LINES = 4
@@ -76,260 +76,313 @@ def with_line_feeds(text: str) -> str:
     return text.replace("\r\n", " \n").replace("\r", "\n") if "\r" in text else text
 
 
-def blocks_of(text: str, closed: frozenset[str], *, has_indented: bool) -> Iterator[Stretch]:
+def split_blocks(text: str, closed_tags: frozenset[str], *, has_indented_code: bool) -> Iterator[Stretch]:
     """Yield the blocks of a text as whole lines. Each cell of a table is a block.
 
-    `closed` has the text's `closed_elements`. Without `has_indented`, no indentation makes code, as in MDX.
+    `closed_tags` has the text's `closed_elements`. Without `has_indented_code`, no indentation makes code,
+    as in MDX.
     """
-    return _BlockReader(text, closed, 4 if has_indented else len(text) + 1).blocks()
+    return _BlockReader(text, closed_tags, 4 if has_indented_code else len(text) + 1).blocks()
 
 
 class _BlockReader:
-    def __init__(self, text: str, closed: frozenset[str], code_indent: int) -> None:
-        self._text, self._closed, self._code_indent = text, closed, code_indent
+    def __init__(self, text: str, closed_tags: frozenset[str], code_indent: int) -> None:
+        self._text, self._closed_tags, self._code_indent = text, closed_tags, code_indent
         lines = with_line_feeds(text).removeprefix("\ufeff").split("\n")
-        self._starts = [*accumulate((len(line) + 1 for line in lines), initial=int(text[:1] == "\ufeff"))]
+        self._line_starts = [
+            *accumulate((len(line) + 1 for line in lines), initial=int(text[:1] == "\ufeff"))
+        ]
         self._lines = [line.expandtabs(4).rstrip(" ") for line in lines]
-        self._open = ""
+        self._containers = ""
         """A mark for each open container: a quotation, a list item or the like."""
         self._margins = [0]
         """The column where the text begins, at each depth."""
-        self._callouts = self._vain_searches = 0
-        self._description = -1
+        self._open_callouts = self._failed_searches = 0
+        self._description_line = -1
         """The line where a `: description` may begin."""
 
     def blocks(self) -> Iterator[Stretch]:
-        fields_end = _FIELDS_END.get(self._lines[0])
-        number = (fields_end and self._search(1, fields_end)) or 0
-        yield from (self._stretch(line, line + 1, Kind.PROSE) for line in range(number))
-        while number < len(self._lines):
-            depth, rest = self._inside(number)
-            if depth < len(self._open):
-                if self._open[depth] == _DESCRIPTION:
-                    self._description = number
-                self._open, self._margins = self._open[:depth], self._margins[: depth + 1]
-            if not rest or not (rest := self._open_containers(number, rest)):
-                number += 1
-            elif self._is_table(number, rest):
-                end = self._table_end(number)
-                yield from (cell for line in range(number, end) for cell in self._cells(line))
-                number = end
+        front_matter_end = _FRONT_MATTER_END.get(self._lines[0])
+        line_index = (front_matter_end and self._find_block_end(1, front_matter_end)) or 0
+        yield from (self._stretch_of_lines(line, line + 1, StretchKind.PROSE) for line in range(line_index))
+        while line_index < len(self._lines):
+            depth, rest = self._match_containers(line_index)
+            if depth < len(self._containers):
+                if self._containers[depth] == _DESCRIPTION_MARK:
+                    self._description_line = line_index
+                self._containers, self._margins = self._containers[:depth], self._margins[: depth + 1]
+            if not rest or not (rest := self._open_containers(line_index, rest)):
+                line_index += 1
+            elif self._begins_table(line_index, rest):
+                end = self._table_end(line_index)
+                yield from (cell for line in range(line_index, end) for cell in self._split_cells(line))
+                line_index = end
             else:
-                end, kind = self._block(number, rest)
-                yield self._stretch(number, end, kind)
-                number = end
+                end, kind = self._read_block(line_index, rest)
+                yield self._stretch_of_lines(line_index, end, kind)
+                line_index = end
 
-    def _stretch(self, first: int, end: int, kind: Kind) -> Stretch:
-        return Stretch(self._starts[first], self._starts[end] - 1, kind)
+    def _stretch_of_lines(self, first: int, end: int, kind: StretchKind) -> Stretch:
+        return Stretch(self._line_starts[first], self._line_starts[end] - 1, kind)
 
-    def _enter(self, mark: str, width: int = 2) -> None:
-        self._open += mark
+    def _push_container(self, mark: str, width: int = 2) -> None:
+        self._containers += mark
         self._margins.append(self._margins[-1] + width)
 
-    def _inside(self, number: int) -> tuple[int, str]:
+    def _match_containers(self, line_index: int) -> tuple[int, str]:
         """Count the open containers that a line continues, and return the line without their margins."""
-        rest = self._lines[number]
+        rest = self._lines[line_index]
         # Each turn takes characters off the line, so the work is bounded by its length.
-        for depth, mark in enumerate(self._open):
+        for depth, mark in enumerate(self._containers):
             if not rest:
-                return self._depth_of_blank(number, depth), rest
-            if mark == _QUOTE:
-                if not (words := rest.lstrip(" ")).startswith(">"):
+                return self._blank_line_depth(line_index, depth), rest
+            if mark == _QUOTE_MARK:
+                if not (content := rest.lstrip(" ")).startswith(">"):
                     return depth, rest
-                rest = words[1:].removeprefix(" ")
+                rest = content[1:].removeprefix(" ")
             elif rest[: (width := self._margins[depth + 1] - self._margins[depth])].strip(" "):
                 return depth, rest
             else:
                 rest = rest[width:]
-        return len(self._open), rest
+        return len(self._containers), rest
 
-    def _depth_of_blank(self, number: int, depth: int) -> int:
+    def _blank_line_depth(self, line_index: int, depth: int) -> int:
         """Count the containers that a line continues which is blank from `depth` on. It ends a quotation."""
-        kept = (self._open + _QUOTE).index(_QUOTE, depth)
-        if _ADMONITION not in self._open or self._lines[number - 1].strip("> "):
-            return kept
+        continued_depth = (self._containers + _QUOTE_MARK).index(_QUOTE_MARK, depth)
+        if _ADMONITION_MARK not in self._containers or self._lines[line_index - 1].strip("> "):
+            return continued_depth
         # Two blank lines end an admonition, unless one is indented as far as its text.
-        lines = self._text[self._starts[number - 1] : self._starts[number + 1]].expandtabs(4).splitlines()
-        reached = bisect_right(self._margins, max(map(len, lines), default=0)) - 1
-        return min(kept, (self._open + _ADMONITION).index(_ADMONITION, max(depth, reached)))
+        lines = (
+            self._text[self._line_starts[line_index - 1] : self._line_starts[line_index + 1]]
+            .expandtabs(4)
+            .splitlines()
+        )
+        indented_depth = bisect_right(self._margins, max(map(len, lines), default=0)) - 1
+        return min(
+            continued_depth,
+            (self._containers + _ADMONITION_MARK).index(_ADMONITION_MARK, max(depth, indented_depth)),
+        )
 
-    def _within(self, number: int) -> str | None:
+    def _line_in_container(self, line_index: int) -> str | None:
         """Return a line without its margins, or None if it lies outside the innermost container."""
-        if number >= len(self._lines):
+        if line_index >= len(self._lines):
             return None
-        if not self._open:
-            return self._lines[number]
-        depth, rest = self._inside(number)
-        return rest if depth == len(self._open) else None
+        if not self._containers:
+            return self._lines[line_index]
+        depth, rest = self._match_containers(line_index)
+        return rest if depth == len(self._containers) else None
 
-    def _words(self, rest: str) -> str:
+    def _strip_indent(self, rest: str) -> str:
         """Remove a line's indentation, unless that makes it code."""
-        words = rest.lstrip(" ")
-        return words if len(rest) - len(words) < self._code_indent else rest
+        content = rest.lstrip(" ")
+        return content if len(rest) - len(content) < self._code_indent else rest
 
-    def _open_containers(self, number: int, rest: str) -> str:
+    def _open_containers(self, line_index: int, rest: str) -> str:
         """Open the containers that begin on a line, and return the rest of it."""
-        while len(self._open) < _MAX_DEPTH and (found := _OPENING.match(words := self._words(rest))):
-            name, indent = found.lastgroup, len(rest) - len(words)
-            if self._is_table(number, rest):
+        while len(self._containers) < _MAX_DEPTH and (
+            opening := _BLOCK_OPENING.match(content := self._strip_indent(rest))
+        ):
+            name, indent = opening.lastgroup, len(rest) - len(content)
+            if self._begins_table(line_index, rest):
                 break
             if name == "quote":
-                self._enter(_QUOTE)
+                self._push_container(_QUOTE_MARK)
             elif name == "item":
                 # An item cannot begin with two blank lines.
-                if found.end() < len(words) or self._within(number + 1):
-                    self._enter(_ITEM, indent + max(found.end(), found.end(name) + 1))
+                if opening.end() < len(content) or self._line_in_container(line_index + 1):
+                    self._push_container(_LIST_ITEM_MARK, indent + max(opening.end(), opening.end(name) + 1))
             elif name == "footnote":
-                self._enter(_OTHER, 4)
-            elif name == "description" and number == self._description:
-                if self._open.endswith(_QUOTE):
+                self._push_container(_OTHER_MARK, 4)
+            elif name == "description" and line_index == self._description_line:
+                if self._containers.endswith(_QUOTE_MARK):
                     # The renderer counts these tabs from the margin of the quotation.
-                    written = self._text[self._starts[number] : self._starts[number + 1]]
-                    words = written.lstrip("> \t").rstrip().expandtabs(4)
-                self._enter(_DESCRIPTION, indent + 2)
+                    raw_line = self._text[self._line_starts[line_index] : self._line_starts[line_index + 1]]
+                    content = raw_line.lstrip("> \t").rstrip().expandtabs(4)
+                self._push_container(_DESCRIPTION_MARK, indent + 2)
             else:
                 break
-            rest = words[found.end() :]
+            rest = content[opening.end() :]
         return rest
 
-    def _block(self, number: int, rest: str) -> tuple[int, Kind]:
+    def _read_block(self, line_index: int, rest: str) -> tuple[int, StretchKind]:
         """Read the block that begins on a line. Return the number of the line behind it, and its kind."""
-        words, end = self._words(rest), number + 1
-        if words[0] == " ":
-            while (line := self._within(self._next_filled(end))) and self._words(line)[0] == " ":
-                end = self._next_filled(end) + 1
-            return end, Kind.INDENTED
-        if (found := _OPENING.match(words)) and (block := self._marked_block(number, rest, found)):
+        content, end = self._strip_indent(rest), line_index + 1
+        if content[0] == " ":
+            while (line := self._line_in_container(self._next_nonblank_line(end))) and self._strip_indent(
+                line
+            )[0] == " ":
+                end = self._next_nonblank_line(end) + 1
+            return end, StretchKind.INDENTED
+        if (opening := _BLOCK_OPENING.match(content)) and (
+            block := self._read_marked_block(line_index, rest, opening)
+        ):
             return block
-        if words[0] == "[" and "]:" in words:
-            below = "" if self._is_last(number, has_underline=False) else self._inside(end)[1]
-            if definition := _DEFINITION.match(f"{words}\n{below}"):
-                return end + definition[0].count("\n"), Kind.DEFINITION
-        return self._paragraph_end(number), Kind.PROSE
+        if content[0] == "[" and "]:" in content:
+            next_line = (
+                ""
+                if self._ends_paragraph(line_index, allows_underline=False)
+                else self._match_containers(end)[1]
+            )
+            if definition := _LINK_DEFINITION.match(f"{content}\n{next_line}"):
+                return end + definition[0].count("\n"), StretchKind.DEFINITION
+        return self._paragraph_end(line_index), StretchKind.PROSE
 
-    def _marked_block(self, number: int, rest: str, found: re.Match[str]) -> tuple[int, Kind] | None:
-        name, words, end = found.lastgroup, found.string, number + 1
+    def _read_marked_block(
+        self, line_index: int, rest: str, opening: re.Match[str]
+    ) -> tuple[int, StretchKind] | None:
+        name, content, end = opening.lastgroup, opening.string, line_index + 1
         if name == "fence":
-            return self._fenced(end, found[0], min(self._code_indent, len(rest) - len(words) + 4))
-        if name == "html" and (closing := self._html_end(words, interrupts=False)):
-            line: str | None = words
-            while not closing.search(line or "") and (line := self._within(end)) is not None:
+            return self._read_fenced_code(
+                end, opening[0], min(self._code_indent, len(rest) - len(content) + 4)
+            )
+        if name == "html" and (closing := self._html_end_pattern(content, interrupts=False)):
+            line: str | None = content
+            while not closing.search(line or "") and (line := self._line_in_container(end)) is not None:
                 end += 1
-            return end, Kind.HTML
+            return end, StretchKind.HTML
         if name == "formula":
-            if "$$" in words[2:]:
-                return (end, Kind.FORMULA) if _FORMULA_END.search(words, 2) else None
-            return (last, Kind.FORMULA) if (last := self._search(end, _FORMULA_END)) else None
-        if name == "callout" and extensions.DIAGRAM.fullmatch(words):
-            return (last, Kind.FENCED) if (last := self._search(end, _DIAGRAM_END)) else None
-        if name == "callout" and self._is_callout_mark(words):
-            self._callouts += 0 if words[0] == "{" else 1 if words.strip(":") else -1
-        elif name == "admonition" and len(self._open) < _MAX_DEPTH:
-            self._enter(_ADMONITION, 3 + len(found[name]))
-        elif name == "tab" and len(self._open) < _MAX_DEPTH:
-            first = self._within(self._next_filled(end)) or ""
-            if (width := len(first) - len(first.lstrip(" "))) > (indent := len(rest) - len(words)):
-                self._enter(_OTHER, min(width, indent + 4))
-            return end, Kind.HTML
+            if "$$" in content[2:]:
+                return (end, StretchKind.FORMULA) if _FORMULA_END.search(content, 2) else None
+            return (
+                (block_end, StretchKind.FORMULA)
+                if (block_end := self._find_block_end(end, _FORMULA_END))
+                else None
+            )
+        if name == "callout" and extensions.COLON_DIAGRAM.fullmatch(content):
+            return (
+                (block_end, StretchKind.FENCED)
+                if (block_end := self._find_block_end(end, _DIAGRAM_END))
+                else None
+            )
+        if name == "callout" and self._is_callout_mark(content):
+            self._open_callouts += 0 if content[0] == "{" else 1 if content.strip(":") else -1
+        elif name == "admonition" and len(self._containers) < _MAX_DEPTH:
+            self._push_container(_ADMONITION_MARK, 3 + len(opening[name]))
+        elif name == "tab" and len(self._containers) < _MAX_DEPTH:
+            first_line = self._line_in_container(self._next_nonblank_line(end)) or ""
+            if (width := len(first_line) - len(first_line.lstrip(" "))) > (
+                indent := len(rest) - len(content)
+            ):
+                self._push_container(_OTHER_MARK, min(width, indent + 4))
+            return end, StretchKind.HTML
         elif name != "line":
             return None
-        return end, Kind.PROSE
+        return end, StretchKind.PROSE
 
-    def _fenced(self, end: int, fence: str, too_deep: int) -> tuple[int, Kind]:
-        while (line := self._within(end)) is not None:
+    def _read_fenced_code(self, end: int, fence: str, indent_limit: int) -> tuple[int, StretchKind]:
+        while (line := self._line_in_container(end)) is not None:
             end += 1
-            if 0 <= line.find(fence) < too_deep and not line.lstrip(" ").strip(fence[0]):
-                return end, Kind.FENCED
-        return end, Kind.UNCLOSED
+            if 0 <= line.find(fence) < indent_limit and not line.lstrip(" ").strip(fence[0]):
+                return end, StretchKind.FENCED
+        return end, StretchKind.UNCLOSED
 
-    def _html_end(self, words: str, *, interrupts: bool) -> re.Pattern[str] | None:
+    def _html_end_pattern(self, content: str, *, interrupts: bool) -> re.Pattern[str] | None:
         """Return the pattern for the last line of the HTML block that a line opens, if it opens one."""
-        if not is_markup(words, 0, self._closed):
+        if not is_markup(content, 0, self._closed_tags):
             return None
-        if words[1] == "!":
-            return _COMMENT_END if words[2] == "-" else _DECLARATION_END
-        if _RAW.match(words):
-            return _RAW_END
-        return _BLANK if BLOCK_TAG.match(words) or (not interrupts and TAG.fullmatch(words)) else None
+        if content[1] == "!":
+            return _COMMENT_END if content[2] == "-" else _DECLARATION_END
+        if _RAW_HTML_START.match(content):
+            return _RAW_HTML_END
+        return (
+            _BLANK_LINE if BLOCK_TAG.match(content) or (not interrupts and TAG.fullmatch(content)) else None
+        )
 
-    def _is_callout_mark(self, words: str) -> bool:
-        if colons := extensions.COLONS.fullmatch(words):
-            return colons[1].lower() in (*extensions.TONES, "mermaid")
-        return words[0] == "{" or (self._callouts > 0 and not words.strip(":"))
+    def _is_callout_mark(self, content: str) -> bool:
+        if colons := extensions.COLON_CALLOUT.fullmatch(content):
+            return colons[1].lower() in (*extensions.CALLOUT_TONES, "mermaid")
+        return content[0] == "{" or (self._open_callouts > 0 and not content.strip(":"))
 
-    def _paragraph_end(self, number: int) -> int:
-        following = self._lines[number + 1 : number + 3]
+    def _paragraph_end(self, line_index: int) -> int:
+        following = self._lines[line_index + 1 : line_index + 3]
         if following[:1] == [""] and not following[-1].lstrip(" ").startswith((":", "~")):
-            return number + 1  # Most paragraphs are one line.
-        below = number + 2 if self._within(number + 1) == "" else number + 1
-        is_term = (self._within(below) or "").lstrip(" ").startswith((": ", "~ "))
-        last = number
-        while not self._is_last(last) and not (is_term and last > number + _MAX_HEADING_LINES):
+            return line_index + 1  # Most paragraphs are one line.
+        next_index = line_index + 2 if self._line_in_container(line_index + 1) == "" else line_index + 1
+        is_term = (self._line_in_container(next_index) or "").lstrip(" ").startswith((": ", "~ "))
+        last = line_index
+        while not self._ends_paragraph(last) and not (is_term and last > line_index + _MAX_HEADING_LINES):
             last += 1
-        if _UNDERLINE.fullmatch(self._words(self._within(last + 1) or "")):
+        if _HEADING_UNDERLINE.fullmatch(self._strip_indent(self._line_in_container(last + 1) or "")):
             return last + 2
         if is_term:
-            self._description, last = below, number
+            self._description_line, last = next_index, line_index
         return last + 1
 
-    def _is_last(self, number: int, *, has_underline: bool = True) -> bool:
+    def _ends_paragraph(self, line_index: int, *, allows_underline: bool = True) -> bool:
         """Tell whether a paragraph ends with this line. The next one may continue it without the margins."""
-        if (number := number + 1) >= len(self._lines) or not self._lines[number]:
+        if (line_index := line_index + 1) >= len(self._lines) or not self._lines[line_index]:
             return True
-        if not self._open and self._lines[number][0].isalpha() and "|" not in self._lines[number]:
+        if (
+            not self._containers
+            and self._lines[line_index][0].isalpha()
+            and "|" not in self._lines[line_index]
+        ):
             return False  # No other block begins with a letter.
-        depth, rest = self._inside(number)
-        left = self._open[depth:]
-        if not rest or _ADMONITION in left:
+        depth, rest = self._match_containers(line_index)
+        exited = self._containers[depth:]
+        if not rest or _ADMONITION_MARK in exited:
             return True
-        words = rest.lstrip(" ") if left and left[0] != _QUOTE else self._words(rest)
-        if (has_underline and not left and _UNDERLINE.fullmatch(words)) or self._is_table(number, rest):
+        content = rest.lstrip(" ") if exited and exited[0] != _QUOTE_MARK else self._strip_indent(rest)
+        if (allows_underline and not exited and _HEADING_UNDERLINE.fullmatch(content)) or self._begins_table(
+            line_index, rest
+        ):
             return True
-        if (found := _OPENING.match(words)) is None:
+        if (opening := _BLOCK_OPENING.match(content)) is None:
             return False
-        if found.lastgroup == "item" and has_underline and not left:
-            return found.end() < len(words) and found["item"][:-1] in ("", "1")
-        return self._interrupts(found) or (found.lastgroup in ("footnote", "tab") and _QUOTE not in left)
+        if opening.lastgroup == "item" and allows_underline and not exited:
+            return opening.end() < len(content) and opening["item"][:-1] in ("", "1")
+        return self._interrupts_paragraph(opening) or (
+            opening.lastgroup in ("footnote", "tab") and _QUOTE_MARK not in exited
+        )
 
-    def _interrupts(self, found: re.Match[str]) -> bool:
+    def _interrupts_paragraph(self, opening: re.Match[str]) -> bool:
         """Tell whether the opening of a block ends a paragraph or a table above it."""
-        if found.string[0] == "<" and found.lastgroup != "line":
-            return self._html_end(found.string, interrupts=True) is not None
-        if found.lastgroup == "callout":
-            return self._is_callout_mark(found.string)
-        if found.lastgroup == "description":
-            return _DESCRIPTION in self._open
-        return found.lastgroup in ("fence", "quote", "line", "item", "admonition")
+        if opening.string[0] == "<" and opening.lastgroup != "line":
+            return self._html_end_pattern(opening.string, interrupts=True) is not None
+        if opening.lastgroup == "callout":
+            return self._is_callout_mark(opening.string)
+        if opening.lastgroup == "description":
+            return _DESCRIPTION_MARK in self._containers
+        return opening.lastgroup in ("fence", "quote", "line", "item", "admonition")
 
-    def _is_table(self, number: int, rest: str) -> bool:
-        if "|" not in rest or not _TABLE_RULE.fullmatch(rule := self._words(self._within(number + 1) or "")):
+    def _begins_table(self, line_index: int, rest: str) -> bool:
+        if "|" not in rest or not _TABLE_RULE.fullmatch(
+            rule := self._strip_indent(self._line_in_container(line_index + 1) or "")
+        ):
             return False
-        head = self._words(rest)
-        return " " not in (head[0], rule[0]) and len(_BAR.findall(head[:-1], 1)) == rule[1:-1].count("|")
+        header = self._strip_indent(rest)
+        return " " not in (header[0], rule[0]) and len(_CELL_SEPARATOR.findall(header[:-1], 1)) == rule[
+            1:-1
+        ].count("|")
 
-    def _table_end(self, number: int) -> int:
-        number += 2
-        while (words := self._words(self._within(number) or "")) and words[0] != " ":
-            if (found := _OPENING.match(words)) and self._interrupts(found):
+    def _table_end(self, line_index: int) -> int:
+        line_index += 2
+        while (content := self._strip_indent(self._line_in_container(line_index) or "")) and content[
+            0
+        ] != " ":
+            if (opening := _BLOCK_OPENING.match(content)) and self._interrupts_paragraph(opening):
                 break
-            number += 1
-        return number
+            line_index += 1
+        return line_index
 
-    def _cells(self, number: int) -> Iterator[Stretch]:
-        begin, end, kind = self._stretch(number, number + 1, Kind.PROSE)
-        edges = (begin, *(bar.start() for bar in _BAR.finditer(self._text, begin, end)), end)
+    def _split_cells(self, line_index: int) -> Iterator[Stretch]:
+        begin, end, kind = self._stretch_of_lines(line_index, line_index + 1, StretchKind.PROSE)
+        edges = (begin, *(bar.start() for bar in _CELL_SEPARATOR.finditer(self._text, begin, end)), end)
         return (Stretch(left, right, kind) for left, right in pairwise(edges))
 
-    def _next_filled(self, number: int) -> int:
-        while self._within(number) == "":
-            number += 1
-        return number
+    def _next_nonblank_line(self, line_index: int) -> int:
+        while self._line_in_container(line_index) == "":
+            line_index += 1
+        return line_index
 
-    def _search(self, number: int, closing: re.Pattern[str]) -> int | None:
+    def _find_block_end(self, line_index: int, closing: re.Pattern[str]) -> int | None:
         """Find the line behind the next one that closes a block."""
-        while self._vain_searches < _MAX_FAILED_SEARCHES and (line := self._within(number)) is not None:
-            number += 1
+        while (
+            self._failed_searches < _MAX_FAILED_SEARCHES
+            and (line := self._line_in_container(line_index)) is not None
+        ):
+            line_index += 1
             if closing.search(line):
-                return number
-        self._vain_searches += 1
+                return line_index
+        self._failed_searches += 1
         return None

@@ -6,12 +6,12 @@ import re
 
 from pknd.formats.capture.syntax.code import without_code
 
-_OPENING = r"^<{7,}(?: .*)?\r?$"
-_MIDDLE = r"^={7,}\r?$"
-_CLOSING = r"^>{7,}(?: .*)?\r?$"
-_OUTER = re.compile(f"{_OPENING}|{_CLOSING}", re.MULTILINE)
-_IN_ORDER = [re.compile(mark, re.MULTILINE) for mark in (_OPENING, _MIDDLE, _CLOSING)]
-_JUJUTSU = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)
+_OPENING_MARK = r"^<{7,}(?: .*)?\r?$"
+_MIDDLE_MARK = r"^={7,}\r?$"
+_CLOSING_MARK = r"^>{7,}(?: .*)?\r?$"
+_OUTER_MARK = re.compile(f"{_OPENING_MARK}|{_CLOSING_MARK}", re.MULTILINE)
+_MARKS_IN_ORDER = [re.compile(mark, re.MULTILINE) for mark in (_OPENING_MARK, _MIDDLE_MARK, _CLOSING_MARK)]
+_JUJUTSU_MARK = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)
 
 
 def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
@@ -20,13 +20,13 @@ def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
         return False
     text = text.removeprefix("\ufeff")
     # One side may open a fence, so a single mark outside code is enough.
-    return _has_all_marks(text) and (not is_note or _OUTER.search(without_code(text)) is not None)
+    return _has_all_marks(text) and (not is_note or _OUTER_MARK.search(without_code(text)) is not None)
 
 
 def _has_all_marks(text: str) -> bool:
-    at = 0
-    for mark in _IN_ORDER:
-        if (found := mark.search(text, at)) is None:
-            return _JUJUTSU.search(text) is not None
-        at = found.end()
+    offset = 0
+    for mark in _MARKS_IN_ORDER:
+        if (match := mark.search(text, offset)) is None:
+            return _JUJUTSU_MARK.search(text) is not None
+        offset = match.end()
     return True

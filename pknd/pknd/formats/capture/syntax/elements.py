@@ -6,13 +6,13 @@ import re
 
 from pkn_protocol.patterns import lazy_pattern
 
-_WORDS = (
+_AMBIGUOUS_TAGS = (
     "address|area|article|base|body|button|code|col|data|dialog|dir|embed|filter|form|frame|head|header"
     "|image|input|label|line|link|main|map|mask|menu|meta|object|option|output|param|path|pattern|script"
     "|section|select|slot|source|style|summary|symbol|table|template|text|time|title|track|var|[abgiqsu]"
 )
 """Elements whose names people also write as placeholders: `cp <source> <path>`."""
-_OTHERS = (
+_OTHER_TAGS = (
     "abbr|acronym|aside|audio|bdi|bdo|big|blockquote|br|canvas|caption|center|cite|colgroup|datalist|dd"
     "|del|details|dfn|div|dl|dt|em|fieldset|figcaption|figure|font|footer|h[1-6]|hgroup|hr|html|iframe|img"
     "|ins|kbd|legend|li|mark|meter|nav|nobr|noscript|ol|optgroup|p|picture|pre|progress|rb|rp|rt|rtc|ruby"
@@ -21,8 +21,8 @@ _OTHERS = (
     "|tspan|use|math|annotation|semantics|mfrac|mi|mn|mo|mover|mpadded|mphantom|mroot|mrow|mspace|msqrt"
     "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover"
 )
-_MARKUP = lazy_pattern(
-    rf"<(?:!--|!doctype html|(?P<word>{_WORDS})(?: [a-z ]{{1,80}})?>|/?(?:{_WORDS}|{_OTHERS})(?=[\s>]|/>|$))",
+_MARKUP_START = lazy_pattern(
+    rf"<(?:!--|!doctype html|(?P<word>{_AMBIGUOUS_TAGS})(?: [a-z ]{{1,80}})?>|/?(?:{_AMBIGUOUS_TAGS}|{_OTHER_TAGS})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )
 BLOCK_TAG = re.compile(
@@ -38,7 +38,7 @@ TAG = re.compile(
     r"""<[a-zA-Z][\w-]*+(?>\s++[a-zA-Z_:][\w:.-]*+(?:\s*+=\s*+(?:[^"'=<>`\s]++|'[^']*+'|"[^"]*+"))?)*+\s*+/?>"""
     r"|</[a-zA-Z][\w-]*+\s*+>"
 )
-_END_TAG = re.compile(rf"</({_WORDS})\s*>", re.IGNORECASE | re.ASCII)
+_END_TAG = re.compile(rf"</({_AMBIGUOUS_TAGS})\s*>", re.IGNORECASE | re.ASCII)
 
 
 def closed_elements(text: str) -> frozenset[str]:
@@ -46,7 +46,7 @@ def closed_elements(text: str) -> frozenset[str]:
     return frozenset(name.lower() for name in _END_TAG.findall(text))
 
 
-def is_markup(text: str, at: int, closed: frozenset[str]) -> bool:
+def is_markup(text: str, offset: int, closed: frozenset[str]) -> bool:
     """Tell whether HTML begins at an offset. `closed` has the `closed_elements` of the whole page."""
-    found = _MARKUP.match(text, at)
-    return found is not None and (not found["word"] or found["word"].lower() in closed)
+    match = _MARKUP_START.match(text, offset)
+    return match is not None and (not match["word"] or match["word"].lower() in closed)

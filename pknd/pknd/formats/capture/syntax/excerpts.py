@@ -4,48 +4,57 @@ from __future__ import annotations
 
 import re
 
-from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
-_READ_CHARS = (1024, 8192)
+_READ_LENGTHS = (1024, 8192)
 """Characters to read for an excerpt on the first and second try. Badges or long URLs need the second."""
-_MARK_CHARS = 100
-_BRACKETED = re.compile(r"\[([^\[\]]+)\]")
-_DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
-_RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
-_RAW_SIGNS = "][*`<#"
-"""Characters of which every `_RAW` match contains one. Checking for them first is ten times faster."""
-_FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
+_SYNTAX_ALLOWANCE_CHARS = 100
+_BRACKETED_TEXT = re.compile(r"\[([^\[\]]+)\]")
+_LINK_DEFINITION = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
+_RAW_MARKDOWN = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_RAW_MARKDOWN_CHARS = "][*`<#"
+"""Characters of which every `_RAW_MARKDOWN` match contains one.
+
+Checking for them first is ten times faster.
+"""
+_FLATTENED_BLOCK_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 
 
 def markdown_excerpt(text: str, title: str) -> str:
     """Make a plain-text excerpt from the start of a Markdown text, skipping a first line equal to `title`."""
     # The first paragraphs are mostly enough, unless code or an element goes on behind them.
-    first = text[: max(text.find("\n\n", EXCERPT_CHARS + len(title) + _MARK_CHARS, _READ_CHARS[0]), 0)]
-    if not any(mark in first for mark in ("```", "~~~", "<", "…")):
-        excerpt = excerpt_of(plain_prose(first), title)
+    opening = text[
+        : max(text.find("\n\n", EXCERPT_CHARS + len(title) + _SYNTAX_ALLOWANCE_CHARS, _READ_LENGTHS[0]), 0)
+    ]
+    if not any(mark in opening for mark in ("```", "~~~", "<", "…")):
+        excerpt = excerpt_of(plain_prose(opening), title)
         if excerpt.endswith("…") and "[" not in excerpt:
             return excerpt
-    for length in _READ_CHARS:
+    for length in _READ_LENGTHS:
         plain = plain_prose(text[:length])
         if len(text) <= length or len(plain) > 2 * EXCERPT_CHARS:
             break
     if "[" in plain:
         # [Words] are a link if any later line defines them.
-        labels = {label.casefold() for label in _DEFINED.findall(text)}
-        plain = _BRACKETED.sub(
-            lambda one: one[1] if " ".join(one[1].casefold().split()) in labels else one[0], plain
+        labels = {label.casefold() for label in _LINK_DEFINITION.findall(text)}
+        plain = _BRACKETED_TEXT.sub(
+            lambda match: match[1] if " ".join(match[1].casefold().split()) in labels else match[0], plain
         )
     return excerpt_of(plain, title)
 
 
-def shown_excerpt(excerpt: str, media_type: str | None) -> str:
+def plain_excerpt(excerpt: str, media_type: str | None) -> str:
     """Strip Markdown syntax from a stored excerpt."""
     # Earlier releases stored excerpts with that syntax.
-    if media_type != MARKDOWN or not any(sign in excerpt for sign in _RAW_SIGNS) or not _RAW.search(excerpt):
+    if (
+        media_type != MARKDOWN
+        or not any(char in excerpt for char in _RAW_MARKDOWN_CHARS)
+        or not _RAW_MARKDOWN.search(excerpt)
+    ):
         return excerpt
-    return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())
+    return " ".join(plain_prose(_FLATTENED_BLOCK_MARKS.sub("", excerpt)).split())
 
 
 def excerpt_of(text: str, title: str) -> str:
@@ -60,16 +69,16 @@ def excerpt_of(text: str, title: str) -> str:
         length += len(plain) + 1
         if length > EXCERPT_CHARS:
             break
-    whole = " ".join(" ".join(lines).split())
-    if len(whole) <= EXCERPT_CHARS:
-        return whole
-    cut = whole.rfind(" ", EXCERPT_CHARS // 2, EXCERPT_CHARS)
-    return whole[: cut if cut > 0 else EXCERPT_CHARS - 1] + "…"
+    excerpt = " ".join(" ".join(lines).split())
+    if len(excerpt) <= EXCERPT_CHARS:
+        return excerpt
+    last_space = excerpt.rfind(" ", EXCERPT_CHARS // 2, EXCERPT_CHARS)
+    return excerpt[: last_space if last_space > 0 else EXCERPT_CHARS - 1] + "…"
 
 
-def clipped(text: str, most_bytes: int) -> str:
-    """Shorten a text to at most `most_bytes` bytes of UTF-8."""
+def truncate_utf8(text: str, max_bytes: int) -> str:
+    """Shorten a text to at most `max_bytes` bytes of UTF-8."""
     encoded = text.replace("\0", "").encode("utf-8", errors="replace")
-    if len(encoded) <= most_bytes:
+    if len(encoded) <= max_bytes:
         return encoded.decode("utf-8")
-    return encoded[:most_bytes].decode("utf-8", errors="ignore")
+    return encoded[:max_bytes].decode("utf-8", errors="ignore")

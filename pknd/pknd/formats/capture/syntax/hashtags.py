@@ -5,26 +5,26 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from pknd.formats.capture.syntax.blocks import Kind, Stretch, with_line_feeds
-from pknd.formats.capture.syntax.code import CODE, code_of, stretches_of, without_code
+from pknd.formats.capture.syntax.blocks import Stretch, StretchKind, with_line_feeds
+from pknd.formats.capture.syntax.code import CODE_KINDS, find_code, find_non_prose, without_code
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.elements import TAG
 
 # Punctuation ends a tag, but for a dot before a letter, as Dendron has it. Letters of all scripts with their
 # marks, digits, signs such as emoji, and - _ / belong to it.
-_IN_TAG = (
+_TAG_CHAR = (
     r"[^\s!-,.:-@\[-^`{-~\x7f-\xa1\xa7\xab\xb6\xb7\xbb\xbf\u2000-\u200b\u200e-\u206f"
     r"\u3000-\u303f\uff01-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65]"
 )
-_TAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_IN_TAG}|\.(?=[a-z]))++))")
+_HASHTAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_TAG_CHAR}|\.(?=[a-z]))++))")
 # Quick first look: the search for a plain first character is fast.
-_ANY = re.compile(r"#(?<![^\s\ufeff]#)[^\s#]")
+_POSSIBLE_HASHTAG = re.compile(r"#(?<![^\s\ufeff]#)[^\s#]")
 _LINK_OR_ANCHOR = re.compile(
     r'(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? (?:[\w-]+="[^"\n]*" )?#[^{}\n]*+\}'
 )
-_MARK_BEFORE = re.compile(r"#(?<=[*>|]#)")
+_HASH_AFTER_MARKUP = re.compile(r"#(?<=[*>|]#)")
 # A line outside lists and quotations, and the blank lines between it and an indented one.
-_ABOVE_CODE = re.compile(
+_LINES_ABOVE_CODE = re.compile(
     r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?:[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
 )
 _FENCE = re.compile("`{3,}|~{3,}")
@@ -38,12 +38,14 @@ _NUMBER = re.compile(r"[\d/_-]+")
 
 def hashtags(body: str) -> list[str]:
     """List the hashtags that readers see, in order, ignoring code, URLs, colours and numbers."""
-    if _ANY.search(body) is None:
+    if _POSSIBLE_HASHTAG.search(body) is None:
         return []
     body = without_comments(body)
-    unseen = [stretch for stretch in stretches_of(body) if stretch.kind in (*CODE, Kind.DEFINITION)]
-    prose = without_code(body, unseen)
-    return _tags_in(_LINK_OR_ANCHOR.sub("`", TAG.sub("`", prose))) if _ANY.search(prose) else []
+    ignored = [
+        stretch for stretch in find_non_prose(body) if stretch.kind in (*CODE_KINDS, StretchKind.DEFINITION)
+    ]
+    prose = without_code(body, ignored)
+    return _tags_in(_LINK_OR_ANCHOR.sub("`", TAG.sub("`", prose))) if _POSSIBLE_HASHTAG.search(prose) else []
 
 
 def possible_hashtags(body: str) -> list[str]:
@@ -51,36 +53,38 @@ def possible_hashtags(body: str) -> list[str]:
 
     They may stand in bold, in a hidden comment, or in code that a stray backtick or indentation has made.
     """
-    if _ANY.search(body) is None and _MARK_BEFORE.search(body) is None:
+    if _POSSIBLE_HASHTAG.search(body) is None and _HASH_AFTER_MARKUP.search(body) is None:
         return []
     return raw_hashtags(without_code(body, _deliberate_code(body)))
 
 
 def raw_hashtags(text: str) -> list[str]:
     """List all that looks like a hashtag, wherever it stands."""
-    return _tags_in(_MARK_BEFORE.sub(" #", text))
+    return _tags_in(_HASH_AFTER_MARKUP.sub(" #", text))
 
 
 def _deliberate_code(body: str) -> Iterator[Stretch]:
-    text, found = with_line_feeds(body), code_of(body)
-    kinds = {code.kind for code in found}
+    text, code_ranges = with_line_feeds(body), find_code(body)
+    kinds = {code.kind for code in code_ranges}
     # In a list, one level too many makes code.
-    apart = {line.end() for line in _ABOVE_CODE.finditer(text)} if Kind.INDENTED in kinds else ()
-    for code in found:
-        words = text[code.begin : code.end]
-        if code.kind is Kind.INLINE_CODE:
+    code_starts = (
+        {line.end() for line in _LINES_ABOVE_CODE.finditer(text)} if StretchKind.INDENTED in kinds else ()
+    )
+    for code in code_ranges:
+        code_text = text[code.begin : code.end]
+        if code.kind is StretchKind.INLINE_CODE:
             # A backtick within a word is an apostrophe.
-            is_meant = "\n" not in words and not text[code.begin - 1 : code.begin].isalnum()
-        elif code.kind is Kind.FENCED:
+            is_deliberate = "\n" not in code_text and not text[code.begin - 1 : code.begin].isalnum()
+        elif code.kind is StretchKind.FENCED:
             # One missing or misplaced fence swaps code and prose behind it.
-            fences = _FENCE.findall(words)
-            is_meant = Kind.UNCLOSED not in kinds and not (fences and fences[0] in fences[1:-1])
+            fences = _FENCE.findall(code_text)
+            is_deliberate = StretchKind.UNCLOSED not in kinds and not (fences and fences[0] in fences[1:-1])
         else:
-            is_meant = code.begin in apart and bool(_TAG.sub("", words).strip())
-        if is_meant:
+            is_deliberate = code.begin in code_starts and bool(_HASHTAG.sub("", code_text).strip())
+        if is_deliberate:
             yield code
 
 
 def _tags_in(prose: str) -> list[str]:
-    found = [match[1] or match[2].rstrip("/-") for match in _TAG.finditer(prose)]
-    return [tag for tag in found if not _NUMBER.fullmatch(tag) and not _COLOUR.fullmatch(tag)]
+    tags = [match[1] or match[2].rstrip("/-") for match in _HASHTAG.finditer(prose)]
+    return [tag for tag in tags if not _NUMBER.fullmatch(tag) and not _COLOUR.fullmatch(tag)]

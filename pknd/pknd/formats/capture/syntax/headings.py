@@ -6,12 +6,12 @@ import re
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
-from pknd.formats.capture.syntax.marks import plain_inline
+from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 
 # A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules,
 # labels of MyST.
 # Behind properties of Logseq a heading is a section: its pages are called by their file.
-_LINE_BEFORE = lazy_pattern(
+_PREAMBLE_LINE = lazy_pattern(
     r"""(?>
       <!--.*?-->|%%.*?%%
     | \[!\[[^\]\n]*\]\([^)\n]*\)\]\([^)\n]*\)
@@ -31,66 +31,72 @@ _HEADING = re.compile(
     re.VERBOSE | re.DOTALL | re.IGNORECASE,
 )
 # A title stands in the first lines, or the text has none.
-_LOOKED_AT_CHARS = 4096
-_CONFLICT = re.compile(r"^<{7}\r?$", re.MULTILINE)
-_CLOSING = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
+_TITLE_SEARCH_CHARS = 4096
+_CONFLICT_START = re.compile(r"^<{7}\r?$", re.MULTILINE)
+_CLOSING_HASHES = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
 _WORD = re.compile(r"[^\W\d_]+")
 _DATE = re.compile(r"\d{4}[-_.]?\d\d")
-_OUTLINES = ("contents", "table of contents", "toc")
+_CONTENTS_HEADINGS = ("contents", "table of contents", "toc")
 _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 
 
-def heading_of(body: str) -> str:
+def title_heading(body: str) -> str:
     """Return the top-level heading that a text begins with, as plain text, or else ""."""
     level, heading = leading_heading(body)
     return heading if level == 1 else ""
 
 
-def lower_title(body: str, stem: str) -> str:
+def title_from_subheading(body: str, stem: str) -> str:
     """Return a text's opening `##` or deeper heading if it makes a better title than the file name, or "".
 
     `stem` is the file name without its suffix. A sole heading "## Tasks" becomes the title of `bike-shed.md`,
     whose name is just a slug, but not of `Monday.md`.
     """
     level, heading = leading_heading(body)
-    named, words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))
-    if not heading or not named or _DATE.search(stem):
+    stem_words, heading_words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))
+    if not heading or not stem_words or _DATE.search(stem):
         return ""
-    if named <= words:
+    if stem_words <= heading_words:
         return heading
     is_sole = len(re.findall(rf"^#{{1,{level}}}[ \t]", without_code(body), re.MULTILINE)) <= 1
     is_slug = " " not in stem and (stem.islower() or stem == "README" or "-" in stem or "_" in stem)
-    return heading if is_slug and (is_sole or any(len(word) > 3 for word in named & words)) else ""
+    return (
+        heading if is_slug and (is_sole or any(len(word) > 3 for word in stem_words & heading_words)) else ""
+    )
 
 
 def leading_heading(body: str) -> tuple[int, str]:
     """Return the level and the plain text of the heading that a text begins with, or else 0 and ""."""
-    begin = body[:_LOOKED_AT_CHARS]
+    opening = body[:_TITLE_SEARCH_CHARS]
     # The middle mark of a conflict is no underline.
-    begin, at = _CONFLICT.split(begin, 1)[0], 0
-    while at < len(begin):
-        if (match := _HEADING.match(begin, at)) is not None:
+    opening, offset = _CONFLICT_START.split(opening, 1)[0], 0
+    while offset < len(opening):
+        if (match := _HEADING.match(opening, offset)) is not None:
             level = int(match["level"] or len(match["marks"] or "#"))
-            words = plain_title(match["atx"] or match["html"] or match["setext"] or "")
-            return (0, "") if level > 1 and words.casefold().rstrip(":") in _OUTLINES else (level, words)
-        if (line := _LINE_BEFORE.match(begin, at)) is None:
+            heading = plain_title(match["atx"] or match["html"] or match["setext"] or "")
+            return (
+                (0, "")
+                if level > 1 and heading.casefold().rstrip(":") in _CONTENTS_HEADINGS
+                else (level, heading)
+            )
+        if (line := _PREAMBLE_LINE.match(opening, offset)) is None:
             break
-        at = line.end()
+        offset = line.end()
     return 0, ""
 
 
-def retitled(body: str, old: str, new: str) -> str:
+def replace_title_heading(body: str, old: str, new: str) -> str:
     """Change a text's opening heading to `new`, if that heading is exactly the old title `old`."""
     if old == new or leading_heading(body)[1] != old or plain_title(new) != new:
         return body
-    line = re.compile(rf"^( {{0,3}}#{{1,6}}[ \t]+){re.escape(old)}(?=[ \t\r]*$)", re.MULTILINE)
-    return line.sub(lambda found: found[1] + new, body, count=1)
+    heading_line = re.compile(rf"^( {{0,3}}#{{1,6}}[ \t]+){re.escape(old)}(?=[ \t\r]*$)", re.MULTILINE)
+    return heading_line.sub(lambda match: match[1] + new, body, count=1)
 
 
 def plain_title(text: str) -> str:
     """Strip the Markdown syntax from a title."""
-    text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
-    text = plain_inline(text[:_LOOKED_AT_CHARS])
+    text = _CLOSING_HASHES.sub("", text.strip()) if "#" in text else text.strip()
+    text = plain_inline(text[:_TITLE_SEARCH_CHARS])
     return "" if is_placeholder(text) else " ".join(text.split())
 
 
@@ -98,6 +104,8 @@ def is_placeholder(text: str) -> bool:
     """Tell whether a text is an unfilled template, such as `{{title}}` or `<% tp.file.title %>`."""
     if "{" not in text and "<%" not in text:
         return False
-    holes = [match[1] or "title" for match in _PLACEHOLDER.finditer(text)]
+    placeholders = [match[1] or "title" for match in _PLACEHOLDER.finditer(text)]
     rest = _PLACEHOLDER.sub("", text)
-    return bool(holes) and (not re.search(r"\w", rest) or any("title" in hole.lower() for hole in holes))
+    return bool(placeholders) and (
+        not re.search(r"\w", rest) or any("title" in placeholder.lower() for placeholder in placeholders)
+    )

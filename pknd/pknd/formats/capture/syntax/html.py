@@ -13,10 +13,10 @@ from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.transcripts import read_transcript
 
 # Title and first lines stand near the beginning.
-_READ_CHARS = 256 * 1024
+_MAX_READ_CHARS = 256 * 1024
 # The rest of a start tag; a ">" within a quoted value does not end it.
 _ATTRIBUTES = r"""(?>[^>=]++|=\s*+(?:"[^"]*+(?:"|\Z)|'[^']*+(?:'|\Z)|(?!["'])))*+(?:>|\Z)"""
-_UNSEEN = re.compile(
+_INVISIBLE_MARKUP = re.compile(
     # Comments, then elements that no reader sees. `annotation` is the source of a formula.
     r"<!--(?:>|->|.*?(?:--!?>|\Z))"
     r"|<(script|style|template|noscript|iframe|noframes|noembed|annotation)(?=[\s/>])"
@@ -29,7 +29,7 @@ _TITLE = re.compile(
     re.IGNORECASE,
 )
 # Tags of elements within a line: they part no words.
-_INLINE = lazy_pattern(
+_INLINE_TAG = lazy_pattern(
     r"</?(?:a|abbr|acronym|b|bdi|bdo|big|cite|code|data|del|dfn|em|font|i|ins|kbd|label|mark|math|mfrac|mi|mn|mo"
     r"|mrow|msub|msup|nobr|q|rp|rt|ruby|s|samp|small|span|strike|strong|sub|sup|time|tspan|tt|u|var|wbr)(?=[\s/>])"
     + _ATTRIBUTES,
@@ -38,15 +38,15 @@ _INLINE = lazy_pattern(
 _TAG = re.compile(r"</?[a-z]" + _ATTRIBUTES + r"|<[!?/][^>]*+(?:>|\Z)", re.IGNORECASE)
 _NAMED_TAG = re.compile(r"<(/?)([a-z][^\s/>]*+)(" + _ATTRIBUTES + ")", re.IGNORECASE)
 _ATTRIBUTE = re.compile(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*+))?""")
-_HIDING = re.compile(
+_HIDING_STYLE = re.compile(
     r"(?<![\w-])(?:display\s*+:\s*+none|visibility\s*+:\s*+hidden|mso-hide\s*+:\s*+all)", re.I
 )
-_MAY_HIDE = re.compile("hid|none", re.IGNORECASE)
-_EMPTY = frozenset(
+_HIDING_HINT = re.compile("hid|none", re.IGNORECASE)
+_VOID_ELEMENTS = frozenset(
     {"area", "base", "br", "col", "embed", "hr", "img", "input", "link", "meta", "source", "wbr"}
 )
-_NESTING = ("table", "ul", "ol", "dl")
-_ENDED_BY = {
+_CONTAINER_ELEMENTS = ("table", "ul", "ol", "dl")
+_IMPLICITLY_ENDED_BY = {
     "p": {"p", "div", "ul", "ol", "table", "pre", "blockquote", "h1", "h2", "h3", "h4", "h5", "h6"},
     "li": {"li"},
     "tr": {"tr"},
@@ -61,16 +61,16 @@ _SPACES = re.compile(r"[^\S\n]+")
 
 def visible_text(source: str) -> str:
     """Return the title and the visible text of an HTML document, with a line for each block."""
-    title, text = _read(source)
+    title, text = _extract_title_and_text(source)
     return "\n".join(part for part in (title, text) if part)
 
 
 def body_text(source: str) -> str:
     """Return the visible text of an HTML document, without its title."""
-    return _read(source)[1]
+    return _extract_title_and_text(source)[1]
 
 
-def seen_text(source: str, media_type: str) -> str:
+def searchable_text(source: str, media_type: str) -> str:
     """Return the text that the search index stores for a document. HTML and transcripts lose their markup."""
     if media_type.partition(";")[0].strip() == "text/html":
         return visible_text(source)
@@ -79,51 +79,55 @@ def seen_text(source: str, media_type: str) -> str:
 
 def title_and_text(source: str) -> tuple[str | None, str]:
     """Return an HTML document's title, if it has one, and the beginning of its visible text."""
-    title, text = _read(source[:_READ_CHARS])
+    title, text = _extract_title_and_text(source[:_MAX_READ_CHARS])
     return title or None, text
 
 
 def without_hidden(source: str) -> str:
-    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden` or an inline style."""
-    source = _UNSEEN.sub("", source)
-    kept, at, hidden = [], 0, ""
-    around, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden` one.
-    for tag in _NAMED_TAG.finditer(source) if _MAY_HIDE.search(source) else ():
+    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden_tag` or an inline style."""
+    source = _INVISIBLE_MARKUP.sub("", source)
+    visible_parts, offset, hidden_tag = [], 0, ""
+    outer, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden_tag` one.
+    for tag in _NAMED_TAG.finditer(source) if _HIDING_HINT.search(source) else ():
         is_end, name = bool(tag[1]), tag[2].lower()
-        if hidden and is_end and inner[name]:
+        if hidden_tag and is_end and inner[name]:
             inner[name] -= 1
-        elif hidden and is_end and (name == hidden or around[name]):
-            at, hidden = tag.end() if name == hidden else tag.start(), ""
-            around[name] -= at == tag.start()
-        elif hidden and name in _ENDED_BY.get(hidden, ()) and not any(inner[one] for one in _NESTING):
-            at, hidden = tag.start(), ""
-        elif hidden:
+        elif hidden_tag and is_end and (name == hidden_tag or outer[name]):
+            offset, hidden_tag = tag.end() if name == hidden_tag else tag.start(), ""
+            outer[name] -= offset == tag.start()
+        elif (
+            hidden_tag
+            and name in _IMPLICITLY_ENDED_BY.get(hidden_tag, ())
+            and not any(inner[container] for container in _CONTAINER_ELEMENTS)
+        ):
+            offset, hidden_tag = tag.start(), ""
+        elif hidden_tag:
             inner[name] += not is_end
         else:
-            around[name] = max(around[name] + (-1 if is_end else 1), 0)
-        if not hidden and not is_end and _is_hidden(name, tag[3]):
-            kept.append(source[at : tag.start()])
-            around[name] = max(around[name] - 1, 0)
-            at, inner = tag.end(), Counter()
-            hidden = "" if name in _EMPTY or tag[3].endswith("/>") else name
-    return "".join(kept) + ("" if hidden else source[at:])
+            outer[name] = max(outer[name] + (-1 if is_end else 1), 0)
+        if not hidden_tag and not is_end and _is_hidden(name, tag[3]):
+            visible_parts.append(source[offset : tag.start()])
+            outer[name] = max(outer[name] - 1, 0)
+            offset, inner = tag.end(), Counter()
+            hidden_tag = "" if name in _VOID_ELEMENTS or tag[3].endswith("/>") else name
+    return "".join(visible_parts) + ("" if hidden_tag else source[offset:])
 
 
 def _is_hidden(name: str, attributes: str) -> bool:
     # A page that hides all of itself waits for a script.
-    if name in ("html", "body") or not _MAY_HIDE.search(attributes):
+    if name in ("html", "body") or not _HIDING_HINT.search(attributes):
         return False
-    said = {key.lower(): value for key, value in _ATTRIBUTE.findall(attributes)}
-    return "until-found" not in said.get("hidden", "until-found") or bool(
-        _HIDING.search(said.get("style", ""))
+    values = {key.lower(): value for key, value in _ATTRIBUTE.findall(attributes)}
+    return "until-found" not in values.get("hidden", "until-found") or bool(
+        _HIDING_STYLE.search(values.get("style", ""))
     )
 
 
-def _read(source: str) -> tuple[str, str]:
-    seen = without_hidden(source)
+def _extract_title_and_text(source: str) -> tuple[str, str]:
+    visible = without_hidden(source)
     # The title of a drawing is a tooltip, not the document's.
-    title = _TITLE.search(seen.partition("<svg")[0])
+    title = _TITLE.search(visible.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.
-    text = _INLINE.sub("", _TITLE.sub("", seen).replace("\n", " "))
+    text = _INLINE_TAG.sub("", _TITLE.sub("", visible).replace("\n", " "))
     text = _SPACES.sub(" ", unescape(_TAG.sub("\n", text)))
     return " ".join(unescape(title[1] or "").split()) if title else "", _LINE_ENDS.sub("\n", text).strip()

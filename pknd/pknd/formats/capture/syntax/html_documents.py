@@ -12,63 +12,65 @@ import re
 from urllib.parse import unquote
 
 from pknd.formats.capture.syntax.html import visible_text
-from pknd.formats.capture.syntax.html_emphasis import PLACEHOLDERS, with_emphasis
+from pknd.formats.capture.syntax.html_emphasis import PLACEHOLDERS, resolve_emphasis
 from pknd.formats.capture.syntax.html_markdown import (
-    CONTROLS,
-    EMPHASIS,
+    CONTROL_CHARS,
+    EMPHASIS_MARKERS,
     HEADINGS,
     Block,
-    Converter,
+    BlockKind,
     Element,
-    Replace,
-    Sort,
-    around,
-    code_of,
-    fenced,
-    joined,
+    MarkdownConverter,
+    ReplaceHook,
+    as_blockquote,
+    as_fenced_code,
+    code_block_text,
+    escape_markdown,
+    join_blocks,
     link_target,
-    literal,
+    markdown_table,
     parsed_html,
-    quoted,
     rows_of,
-    table_text,
     tag_name,
+    wrap_text,
 )
 
-_EXTENSIONS = re.compile(r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)")
+_EXTENSION_SYNTAX = re.compile(
+    r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)"
+)
 """Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
-_PLAIN = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
-_BEGINS_EXTENSION = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
+_PLAIN_TEXT = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
+_EXTENSION_BLOCK_START = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _LANGUAGE = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
 _KEPT_TAGS = ("sub", "sup", "u", "ins", "mark")
-_BOX = re.compile(r"(?:- )?\[([x ])\]\s+")
-_STRUCK = re.compile(r"text-decoration[\w-]*:[^;]*line-through")
-_HIDDEN = re.compile(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
-_IN_CELLS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
-_CELL_ITEM = re.compile(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
+_CHECKBOX = re.compile(r"(?:- )?\[([x ])\]\s+")
+_STRIKETHROUGH_STYLE = re.compile(r"text-decoration[\w-]*:[^;]*line-through")
+_HIDING_STYLE = re.compile(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
+_CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
+_CELL_LIST_ITEM = re.compile(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
 
-def markdown_of_document(source: str | Element, replace: Replace = lambda _: None) -> str:
+def markdown_of_document(source: str | Element, replace: ReplaceHook = lambda _: None) -> str:
     """Convert an HTML document, or one parsed element, to Markdown.
 
     `replace` may return custom Markdown for an element, or None for the default conversion.
     """
     root = parsed_html(source) if isinstance(source, str) else source
     if root is None:
-        return document_text(visible_text(source))
+        return escape_document_text(visible_text(source))
     clear_hidden(root)
-    return joined(_Document(root, replace).blocks(root, 0))
+    return join_blocks(_DocumentConverter(root, replace).convert_blocks(root, 0))
 
 
-def document_text(text: str | None) -> str:
+def escape_document_text(text: str | None) -> str:
     """Escape plain text so that pkn does not read it as inline Markdown, a `#tag` or a `$formula$`."""
-    if not text or _PLAIN.fullmatch(text):
+    if not text or _PLAIN_TEXT.fullmatch(text):
         return text or ""
-    return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text)))
+    return _EXTENSION_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text)))
 
 
 def is_hidden(element: Element) -> bool:
-    return element.get("hidden") is not None or bool(_HIDDEN.search(element.get("style") or ""))
+    return element.get("hidden") is not None or bool(_HIDING_STYLE.search(element.get("style") or ""))
 
 
 def clear_hidden(root: Element) -> None:
@@ -78,88 +80,90 @@ def clear_hidden(root: Element) -> None:
         element.tag = element.tag if element.tag in ("td", "th", "li") else "template"
 
 
-class _Document(Converter):
-    def __init__(self, root: Element, replace: Replace) -> None:
+class _DocumentConverter(MarkdownConverter):
+    def __init__(self, root: Element, replace: ReplaceHook) -> None:
         super().__init__(replace, is_foreign=True)
-        self._text = document_text
-        self._cells = 0  # Markdown has no blocks within a cell.
-        hrefs = (one.get("href") or "" for one in root.iter("a"))
-        self._named = {unquote(href[1:]) for href in hrefs if href.startswith("#")}
+        self._escape = escape_document_text
+        self._cell_depth = 0  # Markdown has no blocks within a cell.
+        hrefs = (link.get("href") or "" for link in root.iter("a"))
+        self._linked_ids = {unquote(href[1:]) for href in hrefs if href.startswith("#")}
 
-    def _anchor(self, element: Element) -> str:
+    def _anchor_markup(self, element: Element) -> str:
         """Return `<span id="…"></span>`, so that `#id` links to the element still work in Markdown.
 
         Return "" if the document has no such link, unless the element has a `data-anchor` attribute.
         """
         name = element.get("id") or (element.get("name") if element.tag == "a" else "")
-        is_kept = name and (name in self._named or element.get("data-anchor") is not None)
+        needs_anchor = name and (name in self._linked_ids or element.get("data-anchor") is not None)
         return (
-            f'<span id="{html.escape(" ".join(CONTROLS.sub("", name).split()))}"></span>' if is_kept else ""
+            f'<span id="{html.escape(" ".join(CONTROL_CHARS.sub("", name).split()))}"></span>'
+            if needs_anchor
+            else ""
         )
 
-    def _finished(self, text: str) -> str:
-        return _BEGINS_EXTENSION.sub(r"\\", with_emphasis(text))
+    def _finish_text(self, text: str) -> str:
+        return _EXTENSION_BLOCK_START.sub(r"\\", resolve_emphasis(text))
 
-    def _block(self, element: Element, name: str, level: int) -> list[Block]:
+    def _convert_block(self, element: Element, name: str, level: int) -> list[Block]:
         if name == "div":
-            return self.blocks(element, level)
+            return self.convert_blocks(element, level)
         if name == "pre":
-            return self._code(element)
+            return self._convert_code(element)
         if name == "details" or element.get("data-callout"):
-            return self._callout(element, level)
-        if self._cells and name in HEADINGS:
-            text = " ".join(joined(self.blocks(element, level)).split())
-            return [Block(text if "**" in text else around(text, "**", "**"))]
-        if self._cells and name in ("blockquote", "hr"):
-            return self.blocks(element, level)
-        return super()._block(element, name, level)
+            return self._convert_callout(element, level)
+        if self._cell_depth and name in HEADINGS:
+            text = " ".join(join_blocks(self.convert_blocks(element, level)).split())
+            return [Block(text if "**" in text else wrap_text(text, "**", "**"))]
+        if self._cell_depth and name in ("blockquote", "hr"):
+            return self.convert_blocks(element, level)
+        return super()._convert_block(element, name, level)
 
-    def _code(self, element: Element) -> list[Block]:
-        code = CONTROLS.sub(" ", code_of(element)).replace("\r\n", "\n")
+    def _convert_code(self, element: Element) -> list[Block]:
+        code = CONTROL_CHARS.sub(" ", code_block_text(element)).replace("\r\n", "\n")
         if not code.strip():
             return []
-        if self._cells:
+        if self._cell_depth:
             lines = (re.sub("^ +", lambda run: "\u00a0" * len(run[0]), line) for line in code.split("\n"))
             return [Block("\n".join(map(_code_span, lines)))]
-        said = " ".join(value for one in (element, *element[:1]) for value in one.values())
-        language = _LANGUAGE.search(said)
-        return [Block(fenced(code, language[1] if language else ""))]
+        attribute_text = " ".join(value for node in (element, *element[:1]) for value in node.values())
+        language = _LANGUAGE.search(attribute_text)
+        return [Block(as_fenced_code(code, language[1] if language else ""))]
 
-    def _callout(self, element: Element, level: int) -> list[Block]:
+    def _convert_callout(self, element: Element, level: int) -> list[Block]:
         title, summary = element.get("title") or "", element.find("summary")
         if summary is not None:
             title = "".join(summary.itertext())
             summary.clear(keep_tail=True)
-        title, inner = document_text(title).strip(), self.blocks(element, level)
-        if self._cells:
-            return [Block(around(title, "**", "**")), *inner]
+        title, inner = escape_document_text(title).strip(), self.convert_blocks(element, level)
+        if self._cell_depth:
+            return [Block(wrap_text(title, "**", "**")), *inner]
         kind, fold = element.get("data-callout") or "note", "-" if tag_name(element) == "details" else ""
         head = f"[!{kind}]{fold} {title or ('Details' if fold else '')}".strip()
-        return [Block(quoted(f"{head}\n\n{joined(inner)}".strip()))]
+        return [Block(as_blockquote(f"{head}\n\n{join_blocks(inner)}".strip()))]
 
-    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
+    def _convert_list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
         # Editors indent a list by putting it into an entry that has nothing else.
-        for entry in element.findall("li"):
-            inner = entry[0] if len(entry) == 1 and not (entry.text or "").strip() else None
+        for list_item in element.findall("li"):
+            inner = list_item[0] if len(list_item) == 1 and not (list_item.text or "").strip() else None
             if inner is None or tag_name(inner) not in ("ul", "ol") or (inner.tail or "").strip():
                 continue
-            if len(element) == 1 and not (element.text or entry.tail or "").strip():
-                return self.blocks(entry, level + 1)
-            if entry.getprevious() is not None:
-                inner.tail = CONTROLS.sub(" ", entry.tail or "")
-                element.replace(entry, inner)
-        return super()._list(element, level, is_numbered=is_numbered)
+            if len(element) == 1 and not (element.text or list_item.tail or "").strip():
+                return self.convert_blocks(list_item, level + 1)
+            if list_item.getprevious() is not None:
+                inner.tail = CONTROL_CHARS.sub(" ", list_item.tail or "")
+                element.replace(list_item, inner)
+        return super()._convert_list(element, level, is_numbered=is_numbered)
 
-    def _entry(self, element: Element, level: int) -> str:
-        blocks = [one for one in self.blocks(element, level, Sort.LINE) if one.text]
-        text = joined(blocks)
-        if len(blocks) == 2 and blocks[1].sort is Sort.ITEM and blocks[1].text.startswith(("- ", "1. ")):
+    def _convert_list_item(self, element: Element, level: int) -> str:
+        blocks = [block for block in self.convert_blocks(element, level, BlockKind.LINE) if block.text]
+        text = join_blocks(blocks)
+        if len(blocks) == 2 and blocks[1].kind is BlockKind.ITEM and blocks[1].text.startswith(("- ", "1. ")):
             # An empty line would spread the whole list.
             text = f"{blocks[0].text}\n{blocks[1].text}"
-        box = _BOX.match(text)
-        return text if box is None else f"[{box[1]}] {text[box.end() :]}"
+        checkbox = _CHECKBOX.match(text)
+        return text if checkbox is None else f"[{checkbox[1]}] {text[checkbox.end() :]}"
 
-    def _table(self, element: Element, level: int) -> list[Block]:
+    def _convert_table(self, element: Element, level: int) -> list[Block]:
         rows = rows_of(element)
         is_data = "confluenceTable" in (element.get("class") or "") or any(
             tag_name(cell) == "th" for row in rows for cell in row
@@ -167,12 +171,16 @@ class _Document(Converter):
         is_layout = element.get("role") == "presentation" or max(map(len, rows), default=0) < 2
         # A single cell is a frame, and its lists and tasks work better without it.
         if sum(map(len, rows)) < 2 or (is_layout and not is_data):
-            return self._unframed(element, rows, level)
-        caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
-        self._cells += 1
-        texts = {cell: self._cell(cell, level + 1) for row in rows for cell in row}
-        self._cells -= 1
-        if self._cells:
+            return self._convert_layout_table(element, rows, level)
+        caption = [
+            block
+            for caption_element in element.findall("caption")
+            for block in self.convert_blocks(caption_element, level + 1)
+        ]
+        self._cell_depth += 1
+        texts = {cell: self._convert_cell(cell, level + 1) for row in rows for cell in row}
+        self._cell_depth -= 1
+        if self._cell_depth:
             return [*caption, Block("\n".join(" · ".join(texts[cell] for cell in row) for row in rows))]
         has_head = tag_name(rows[0][0].getparent().getparent()) == "thead" or all(
             tag_name(cell) == "th" or not texts[cell] or (texts[cell][:2] == texts[cell][-2:] == "**")
@@ -180,51 +188,62 @@ class _Document(Converter):
         )
         for cell in (cell for row in rows[has_head:] for cell in row):
             if tag_name(cell) == "th" and not re.search(r"[*\n]", texts[cell]):
-                texts[cell] = around(texts[cell], "**", "**")
-        return [*caption, Block(table_text(rows if has_head else [[], *rows], texts.__getitem__))]
+                texts[cell] = wrap_text(texts[cell], "**", "**")
+        return [*caption, Block(markdown_table(rows if has_head else [[], *rows], texts.__getitem__))]
 
-    def _cell(self, cell: Element, level: int) -> str:
-        text = joined(self.blocks(cell, level, Sort.LINE))
-        return _CELL_ITEM.sub(lambda item: "&emsp;" * (len(item[1]) // 2) + _IN_CELLS.get(item[2], ""), text)
+    def _convert_cell(self, cell: Element, level: int) -> str:
+        text = join_blocks(self.convert_blocks(cell, level, BlockKind.LINE))
+        return _CELL_LIST_ITEM.sub(
+            lambda match: "&emsp;" * (len(match[1]) // 2) + _CELL_BULLETS.get(match[2], ""), text
+        )
 
-    def _inline(self, element: Element, name: str, level: int) -> str:
+    def _convert_inline(self, element: Element, name: str, level: int) -> str:
         if name in ("code", "tt", "kbd", "samp") and element.find(".//a[@href]") is None:
-            text = re.sub(r"\s+", " ", CONTROLS.sub(" ", "".join(element.itertext())))
+            text = re.sub(r"\s+", " ", CONTROL_CHARS.sub(" ", "".join(element.itertext())))
             return text.replace(text.strip(), _code_span(text.strip()), 1)
         if name == "img":
-            return self._picture(element)
-        if name in ("video", "audio", "embed") and (source := _source(element)):
-            return f"[{document_text(element.get('title') or unquote(source))}]({link_target(source)})"
+            return self._convert_picture(element)
+        if name in ("video", "audio", "embed") and (source := _media_source(element)):
+            return f"[{escape_document_text(element.get('title') or unquote(source))}]({link_target(source)})"
         if name in ("br", "input") or self._is_too_deep(level):
-            return super()._inline(element, name, level)
-        text = self._run(element, level)
+            return super()._convert_inline(element, name, level)
+        text = self._convert_content(element, level)
         if name == "a" and (target := element.get("href")):
-            text = around(text.replace("  \n", " "), "[", f"]({link_target(CONTROLS.sub('', target))})")
+            text = wrap_text(
+                text.replace("  \n", " "), "[", f"]({link_target(CONTROL_CHARS.sub('', target))})"
+            )
         elif name == "rt" and element.find("../rp") is None:
-            text = around(text, "(", ")")
+            text = wrap_text(text, "(", ")")
         elif name in _KEPT_TAGS:
-            text = around(text, f"<{name}>", f"</{name}>")
-        elif sign := "~~" if _STRUCK.search(element.get("style") or "") else EMPHASIS.get(name):
-            begin, end = PLACEHOLDERS[sign]
-            text = around(text.replace(begin, "").replace(end, ""), begin, end)
-        return self._anchor(element) + text
+            text = wrap_text(text, f"<{name}>", f"</{name}>")
+        elif (
+            marker := "~~"
+            if _STRIKETHROUGH_STYLE.search(element.get("style") or "")
+            else EMPHASIS_MARKERS.get(name)
+        ):
+            begin, end = PLACEHOLDERS[marker]
+            text = wrap_text(text.replace(begin, "").replace(end, ""), begin, end)
+        return self._anchor_markup(element) + text
 
-    def _picture(self, element: Element) -> str:
-        source, words = CONTROLS.sub("", element.get("src") or ""), document_text(element.get("alt")).strip()
+    def _convert_picture(self, element: Element) -> str:
+        source, alt_text = (
+            CONTROL_CHARS.sub("", element.get("src") or ""),
+            escape_document_text(element.get("alt")).strip(),
+        )
         if not source or source.startswith("data:"):
-            return words
+            return alt_text
         width = element.get("width") or ""
         size = f"|{width}" if re.fullmatch("[1-9][0-9]{0,3}", width) else ""
-        return f"![{words}{size}]({link_target(source)})"
+        return f"![{alt_text}{size}]({link_target(source)})"
 
 
-def _source(element: Element) -> str:
-    found = next((source for one in element.iter() if tag_name(one) and (source := one.get("src"))), "")
-    return "" if found.startswith("data:") else CONTROLS.sub("", found)
+def _media_source(element: Element) -> str:
+    url = next((source for node in element.iter() if tag_name(node) and (source := node.get("src"))), "")
+    return "" if url.startswith("data:") else CONTROL_CHARS.sub("", url)
 
 
 def _code_span(code: str) -> str:
     if not code.strip():
         return ""
-    ticks = "`" * (max(map(len, re.findall("`+", code)), default=0) + 1)
-    return f"{ticks} {code} {ticks}" if len(ticks) > 1 else f"`{code}`"
+    backticks = "`" * (max(map(len, re.findall("`+", code)), default=0) + 1)
+    return f"{backticks} {code} {backticks}" if len(backticks) > 1 else f"`{code}`"

@@ -10,36 +10,38 @@ from __future__ import annotations
 import re
 
 PLACEHOLDERS = {"**": ("\x01", "\x02"), "*": ("\x03", "\x04"), "~~": ("\x05", "\x06")}
-_KINDS = {"\x01": ("**", "strong"), "\x03": ("*", "em"), "\x05": ("~~", "del")}
-_ENDS = "\x02\x04\x06"
-_ANY = re.compile("[\x01-\x06]")
-_SEAM = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
+_OPENERS = {"\x01": ("**", "strong"), "\x03": ("*", "em"), "\x05": ("~~", "del")}
+_CLOSERS = "\x02\x04\x06"
+_ANY_PLACEHOLDER = re.compile("[\x01-\x06]")
+_ADJACENT_EMPHASIS = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
 
 
-def with_emphasis(text: str) -> str:
+def resolve_emphasis(text: str) -> str:
     """Replace the converter's placeholders for bold, italic and strikethrough with `**`, `*` and `~~`.
 
     Write HTML tags instead where Markdown would not see emphasis, as in `**Note:**text`.
     """
-    if not _ANY.search(text):
+    if not _ANY_PLACEHOLDER.search(text):
         return text
     for _ in PLACEHOLDERS:
-        text = _SEAM.sub(lambda seam: seam[seam.lastindex or 1], text)
+        text = _ADJACENT_EMPHASIS.sub(lambda gap: gap[gap.lastindex or 1], text)
     text = f" {text} "
-    opened: list[int] = []
-    written: dict[int, str] = {}
-    for found in _ANY.finditer(text):
-        end = found.start()
-        if found[0] in _KINDS:
-            opened.append(end)
-        elif opened:
-            begin = opened.pop()
-            sign, tag = _KINDS[text[begin]]
-            is_read = (
+    open_offsets: list[int] = []
+    replacements: dict[int, str] = {}
+    for match in _ANY_PLACEHOLDER.finditer(text):
+        end = match.start()
+        if match[0] in _OPENERS:
+            open_offsets.append(end)
+        elif open_offsets:
+            begin = open_offsets.pop()
+            marker, tag = _OPENERS[text[begin]]
+            is_valid_markdown = (
                 (text[begin + 1].isalnum() or not text[begin - 1].isalnum())
                 and (text[end - 1].isalnum() or not text[end + 1].isalnum())
-                and text[begin - 1] not in _ENDS
-                and text[end + 1] not in _KINDS
+                and text[begin - 1] not in _CLOSERS
+                and text[end + 1] not in _OPENERS
             )
-            written[begin], written[end] = (sign, sign) if is_read else (f"<{tag}>", f"</{tag}>")
-    return _ANY.sub(lambda found: written.get(found.start(), ""), text)[1:-1]
+            replacements[begin], replacements[end] = (
+                (marker, marker) if is_valid_markdown else (f"<{tag}>", f"</{tag}>")
+            )
+    return _ANY_PLACEHOLDER.sub(lambda match: replacements.get(match.start(), ""), text)[1:-1]

@@ -12,39 +12,45 @@ from typing import NamedTuple
 
 from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.patterns import lazy_pattern
-from pknd.formats.capture.syntax.blocks import Kind, with_line_feeds
-from pknd.formats.capture.syntax.code import CODE, CODE_MARKS, blanked, stretches_of, without_code
+from pknd.formats.capture.syntax.blocks import StretchKind, with_line_feeds
+from pknd.formats.capture.syntax.code import (
+    CODE_KINDS,
+    CODE_MARKS,
+    blank_stretches,
+    find_non_prose,
+    without_code,
+)
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.capture.syntax.extensions import DESTINATION
+from pknd.formats.capture.syntax.extensions import LINK_DESTINATION
 
 _MAX_TARGET_CHARS = 1000
 """Limit on a link's target, longer than any path that people write."""
 # The target of [shown](target "title"): brackets in it are paired.
-_INLINE = re.compile(
+_INLINE_TARGET = re.compile(
     rf"\]\(\s*+(?:<([^<>\n]{{1,{_MAX_TARGET_CHARS}}}+)>"
     rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MAX_TARGET_CHARS}}}+\)){{1,{_MAX_TARGET_CHARS}}}+)"
     r'(?:\n[\s>]{0,99}+(?:"[^"]{0,999}+" *)?)?\))'
 )
 # What may stand behind a target: a title, or the size of a picture.
-_TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
-_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
-_DEFINITION = re.compile(
+_TRAILING_TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
+_PICTURE_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
+_LINK_DEFINITION = re.compile(
     rf"^[ \t>*+:\d.)-]{{0,80}}+\[(?!\^)((?>[^\[\]\\\n]|\\.){{1,{_MAX_TARGET_CHARS}}}+)\]:"
     r"[ \t]*+(?:\n[ \t>]*+)?(?:<([^<>\n]+)>|(\S+))",
     re.MULTILINE,
 )
-_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MAX_TARGET_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
-_WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MAX_TARGET_CHARS}}}+)\](?:\]|\[)")
-_PKN = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
-_ELEMENT = re.compile(
+_REFERENCE_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MAX_TARGET_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
+_WIKI_LINK = re.compile(rf"\[\[([^\[\]\n]{{1,{_MAX_TARGET_CHARS}}}+)\](?:\]|\[)")
+_PKN_LINK = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
+_LINKING_ELEMENT = re.compile(
     rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MAX_TARGET_CHARS}}}+)>",
     re.IGNORECASE,
 )
-_ATTRIBUTE = re.compile(
+_URL_ATTRIBUTE = re.compile(
     r"""\b(?:href|src|data|poster)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'>]+))""", re.IGNORECASE
 )
 # Jekyll's and Hugo's ways to name a web page or a picture of the site.
-_TEMPLATE = lazy_pattern(
+_TEMPLATE_LINK = lazy_pattern(
     r"""\{%-?\s*(?:link|post_url)\s++["']?([^%"'\n]{1,400}?)["']?\s{0,40}+-?%\}"""
     r"""|\{\{[<%]\s*(?:rel)?ref\s+(?:path=)?["'`]?([^"'`\s>%]{1,400})"""
     r"""|\{\{[<%]\s*(?:figure|img|image|video)\s[^<>%\n]{0,200}?\b(?:src|link)=["']?([^"'\s>%]{1,400})"""
@@ -54,12 +60,12 @@ _TEMPLATE = lazy_pattern(
 _SITE_ROOT = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
 _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
-_SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
-_TEMPLATES = ("{{", "{%")
+_LINK_HINTS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
+_TEMPLATE_OPENERS = ("{{", "{%")
 # The fields at the beginning of a text, and pictures and documents that they name.
-_FIELDS_CHARS = 64 * 1024
-_FIELDS = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
-_FIELD = re.compile(
+_MAX_FRONT_MATTER_CHARS = 64 * 1024
+_FRONT_MATTER = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
+_FILE_FIELD = re.compile(
     r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
     r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
     re.IGNORECASE | re.MULTILINE,
@@ -79,7 +85,7 @@ class LinkForm(Enum):
 class FoundLink(NamedTuple):
     """Link found in a text, with its position."""
 
-    at: int  # Where the link starts.
+    link_start: int  # Where the link starts.
     target: str
     begin: int  # `text[begin:end]` is the link's target.
     end: int
@@ -88,70 +94,83 @@ class FoundLink(NamedTuple):
 
 def links_of(body: str) -> tuple[str, ...]:
     """List the distinct targets of the links and pictures that readers see, and files in the front matter."""
-    return _targets(body, _shown(body.removeprefix("\ufeff")) if _may_link(body) else ())
+    return _distinct_targets(
+        body, _visible_links(body.removeprefix("\ufeff")) if _may_have_links(body) else ()
+    )
 
 
 def possible_links(body: str) -> tuple[str, ...]:
     """List the distinct targets of all that looks like a link, also in code."""
-    return _targets(body, _found(with_line_feeds(body)) if _may_link(body) else ())
+    return _distinct_targets(body, _all_links(with_line_feeds(body)) if _may_have_links(body) else ())
 
 
-def found_links(body: str) -> list[FoundLink]:
+def find_links(body: str) -> list[FoundLink]:
     """Find every link outside code, with its position. It may be one that the renderer cannot read yet."""
-    if not _may_link(body):
+    if not _may_have_links(body):
         return []
-    found: list[FoundLink] = []
-    prose = without_code(body, None if _may_link_in_code(body) else (), keeps_elements=True)
-    for one in sorted(_found(prose), key=lambda one: (one.begin, -one.end)):
+    links: list[FoundLink] = []
+    prose = without_code(body, None if _may_have_links_in_code(body) else (), keep_html_code=True)
+    for link in sorted(_all_links(prose), key=lambda link: (link.begin, -link.end)):
         # A link inside another link is skipped.
-        if one.target and (not found or one.begin >= found[-1].end) and _is_whole(one, body):
-            found.append(one)
-    return found
+        if link.target and (not links or link.begin >= links[-1].end) and _is_target_intact(link, body):
+            links.append(link)
+    return links
 
 
-def _may_link_in_code(body: str) -> bool:
+def _may_have_links_in_code(body: str) -> bool:
     """Tell whether code must be looked for. A site's page comes with its code masked, but still indented."""
-    return any(mark in body for mark in CODE_MARKS) or _may_link(
+    return any(mark in body for mark in CODE_MARKS) or _may_have_links(
         "\n".join([line for line in body.split("\n") if "    " in line or "\t" in line])
     )
 
 
-def _is_whole(link: FoundLink, body: str) -> bool:
+def _is_target_intact(link: FoundLink, body: str) -> bool:
     """Tell whether no code was overwritten in a link's target."""
     return link.target.count("`") <= body.count("`", link.begin, link.end)
 
 
-def _targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
-    fields = _FIELDS.match(with_line_feeds(body[:_FIELDS_CHARS]))
-    found = _FIELD.findall(fields[2]) if fields else []
-    found += [_destination(link.target) for link in sorted(links, key=lambda link: link[:2])]
+def _distinct_targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
+    front_matter = _FRONT_MATTER.match(with_line_feeds(body[:_MAX_FRONT_MATTER_CHARS]))
+    targets = _FILE_FIELD.findall(front_matter[2]) if front_matter else []
+    targets += [_resolve_template(link.target) for link in sorted(links, key=lambda link: link[:2])]
     # What a template writes is told by the template.
-    return tuple(dict.fromkeys(target for target in found if target and not target.startswith(_TEMPLATES)))
+    return tuple(
+        dict.fromkeys(target for target in targets if target and not target.startswith(_TEMPLATE_OPENERS))
+    )
 
 
-def _shown(body: str) -> Iterator[FoundLink]:
-    stretches = stretches_of(body)
-    unread = (stretch for stretch in stretches if stretch.kind in (*CODE, Kind.LITERAL))
-    with_html = without_code(body, unread, keeps_elements=True)
+def _visible_links(body: str) -> Iterator[FoundLink]:
+    stretches = find_non_prose(body)
+    ignored = (stretch for stretch in stretches if stretch.kind in (*CODE_KINDS, StretchKind.LITERAL))
+    with_html = without_code(body, ignored, keep_html_code=True)
     yield from _other_links(with_html)
-    prose = blanked(with_html, (one for one in stretches if one.kind in (Kind.HTML, Kind.DEFINITION)))
-    yield from (link for link in _markdown_links(prose) if _is_readable(link, prose))
-    if definitions := [stretch for stretch in stretches if stretch.kind is Kind.DEFINITION]:
-        used = {_label(body[slice(*found.span(1))]) for found in _LABEL.finditer(prose)}
+    prose = blank_stretches(
+        with_html,
+        (stretch for stretch in stretches if stretch.kind in (StretchKind.HTML, StretchKind.DEFINITION)),
+    )
+    yield from (link for link in _markdown_links(prose) if _is_rendered_as_link(link, prose))
+    if definitions := [stretch for stretch in stretches if stretch.kind is StretchKind.DEFINITION]:
+        used_labels = {
+            _normalise_label(body[slice(*match.span(1))]) for match in _REFERENCE_LABEL.finditer(prose)
+        }
         for begin, end, _ in definitions:
-            if (found := _DEFINITION.match(with_html, begin, end)) and _label(found[1]) in used:
-                used.remove(_label(found[1]))
-                yield _defined(found)
+            if (match := _LINK_DEFINITION.match(with_html, begin, end)) and _normalise_label(
+                match[1]
+            ) in used_labels:
+                used_labels.remove(_normalise_label(match[1]))
+                yield _link_from_definition(match)
 
 
-def _label(written: str) -> str:
-    return " ".join(written.replace(">", " ").split()).casefold()
+def _normalise_label(label: str) -> str:
+    return " ".join(label.replace(">", " ").split()).casefold()
 
 
-def _is_readable(link: FoundLink, prose: str) -> bool:
+def _is_rendered_as_link(link: FoundLink, prose: str) -> bool:
     if link.form is LinkForm.WIKI:
-        return not DESTINATION.match(prose, link.end + 2)
-    is_plain = " " not in link.target or prose[link.begin - 1] == "<" or link.target.startswith(_TEMPLATES)
+        return not LINK_DESTINATION.match(prose, link.end + 2)
+    is_plain = (
+        " " not in link.target or prose[link.begin - 1] == "<" or link.target.startswith(_TEMPLATE_OPENERS)
+    )
     return is_plain or _FILE_WITH_SPACES.fullmatch(link.target) is not None
 
 
@@ -160,77 +179,81 @@ def with_plain_destinations(body: str) -> str:
 
     `{% link a.md %}` becomes `a.md`, `a b.md` becomes `a%20b.md`, and `a.png =80x60` becomes `a.png`.
     """
-    parts, at = [], 0
-    for link in found_links(body):
-        target = _destination(link.target)
+    parts, offset = [], 0
+    for link in find_links(body):
+        target = _resolve_template(link.target)
         is_bare = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"
         if target != link.target or (is_bare and _FILE_WITH_SPACES.fullmatch(target)):
-            parts += [body[at : link.begin], target.replace(" ", "%20")]
-            at = link.end
-        if is_bare and (size := _SIZE.match(body, link.end)):
-            parts.append(body[at : link.end])
-            at = size.end()
-    return "".join([*parts, body[at:]])
+            parts += [body[offset : link.begin], target.replace(" ", "%20")]
+            offset = link.end
+        if is_bare and (size := _PICTURE_SIZE.match(body, link.end)):
+            parts.append(body[offset : link.end])
+            offset = size.end()
+    return "".join([*parts, body[offset:]])
 
 
-def _destination(target: str) -> str:
+def _resolve_template(target: str) -> str:
     """Extract the path from a template tag such as `{% link a.md %}`. Other targets are unchanged."""
-    if not target.startswith(_TEMPLATES):
+    if not target.startswith(_TEMPLATE_OPENERS):
         return target
     target = _SITE_ROOT.sub("", target)
-    found = _TEMPLATE.match(target)
-    return target if found is None else found[found.lastindex or 1].strip() + target.rpartition("}")[2]
+    match = _TEMPLATE_LINK.match(target)
+    return target if match is None else match[match.lastindex or 1].strip() + target.rpartition("}")[2]
 
 
-def _may_link(body: str) -> bool:
+def _may_have_links(body: str) -> bool:
     # Looked for plainly first: most texts have none, and expressions try every character.
     # A single character is found many times faster than two.
-    return any(sign[-1] in body and sign[0] in body and sign in body for sign in _SIGNS)
+    return any(hint[-1] in body and hint[0] in body and hint in body for hint in _LINK_HINTS)
 
 
-def _found(body: str) -> Iterator[FoundLink]:
+def _all_links(body: str) -> Iterator[FoundLink]:
     yield from _markdown_links(body)
-    yield from map(_defined, _DEFINITION.finditer(body) if "]:" in body else ())
+    yield from map(_link_from_definition, _LINK_DEFINITION.finditer(body) if "]:" in body else ())
     yield from _other_links(body)
 
 
-def _defined(match: re.Match[str]) -> FoundLink:
+def _link_from_definition(match: re.Match[str]) -> FoundLink:
     group = 2 if match[2] else 3
-    return FoundLink(match.start(), _plain(match[group]), *match.span(group), LinkForm.INLINE)
+    return FoundLink(match.start(), _unescape_target(match[group]), *match.span(group), LinkForm.INLINE)
 
 
 def _markdown_links(body: str) -> Iterator[FoundLink]:
     if "](" in body:
-        for match in _INLINE.finditer(body):
+        for match in _INLINE_TARGET.finditer(body):
             group = 1 if match[1] else 2
-            target = match[1] or (_TITLE.sub("", match[2]) if match[2].split()[1:] else match[2])
+            target = match[1] or (_TRAILING_TITLE.sub("", match[2]) if match[2].split()[1:] else match[2])
             begin = match.start(group)
-            yield FoundLink(match.start(), _plain(target), begin, begin + len(target), LinkForm.INLINE)
+            yield FoundLink(
+                match.start(), _unescape_target(target), begin, begin + len(target), LinkForm.INLINE
+            )
     if "[[" in body:
-        for match in _WIKI.finditer(body):
+        for match in _WIKI_LINK.finditer(body):
             yield FoundLink(match.start(), f"[[{match[1].strip()}]]", *match.span(1), LinkForm.WIKI)
 
 
 def _other_links(body: str) -> Iterator[FoundLink]:
     if "pkn:" in body:
-        for match in _PKN.finditer(body):
+        for match in _PKN_LINK.finditer(body):
             yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
     if "/items/" in body:
         for match in ITEM_LINK.finditer(body):
             yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)
     if "<" in body:
-        for match in _ELEMENT.finditer(body):
-            for attribute in _ATTRIBUTE.finditer(match[1]):
+        for match in _LINKING_ELEMENT.finditer(body):
+            for attribute in _URL_ATTRIBUTE.finditer(match[1]):
                 group = attribute.lastindex or 1
-                begin, end = (match.start(1) + at for at in attribute.span(group))
-                yield FoundLink(match.start(), _plain(body[begin:end]), begin, end, LinkForm.ELEMENT)
+                begin, end = (match.start(1) + offset for offset in attribute.span(group))
+                yield FoundLink(
+                    match.start(), _unescape_target(body[begin:end]), begin, end, LinkForm.ELEMENT
+                )
     if "{%" in body or "{{" in body:
-        for match in _TEMPLATE.finditer(body):
+        for match in _TEMPLATE_LINK.finditer(body):
             group = match.lastindex or 1
             yield FoundLink(match.start(), match[group].strip(), *match.span(group), LinkForm.TEMPLATE)
 
 
-def _plain(target: str) -> str:
+def _unescape_target(target: str) -> str:
     """Undo Markdown and HTML escapes in a link's target, so that `&amp;` becomes `&`, for example."""
     if "\\" in target:
         target = re.sub(r"\\([!-/:-@\[-`{-~])", r"\1", target)

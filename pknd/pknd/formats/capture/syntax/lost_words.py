@@ -9,20 +9,20 @@ from itertools import islice
 from unicodedata import normalize
 
 from pknd.formats.capture.syntax.html_documents import is_hidden
-from pknd.formats.capture.syntax.html_markdown import UNSEEN, Element, tag_name
+from pknd.formats.capture.syntax.html_markdown import INVISIBLE_ELEMENTS, Element, tag_name
 
-_PLAYERS = ("video", "audio")
+_MEDIA_ELEMENTS = ("video", "audio")
 """Their text is for browsers that cannot play them."""
 _WORD = re.compile(r"[^\W\d_]+|\d+")
-_SEARCHED_CHARS = 100_000_000
+_MAX_SEARCHED_CHARS = 100_000_000
 """Limit on the characters that one comparison searches, which takes under a second."""
 _MAX_TEXT_CHARS = 4_000_000
 """A longer text is not compared, since the lists of its words would take hundreds of megabytes."""
-_MAX_LOST_WORDS, _WORD_CHARS = 8, 30
+_MAX_LOST_WORDS, _MAX_WORD_CHARS = 8, 30
 """So much lets the user find the place."""
 
 
-def shown_text(root: Element | None, is_skipped: Callable[[Element], bool] = lambda _: False) -> str:
+def displayed_text(root: Element | None, is_skipped: Callable[[Element], bool] = lambda _: False) -> str:
     """Gather the text that a browser shows of an HTML document, wherever it stands."""
     from lxml import etree
 
@@ -33,15 +33,15 @@ def shown_text(root: Element | None, is_skipped: Callable[[Element], bool] = lam
         if event != "start":
             parts.append(element.tail)
         elif (
-            (name := tag_name(element)) in UNSEEN
-            or name in _PLAYERS
+            (name := tag_name(element)) in INVISIBLE_ELEMENTS
+            or name in _MEDIA_ELEMENTS
             or is_hidden(element)
             or is_skipped(element)
         ):
             walk.skip_subtree()
         else:
-            is_filled_in = name == "input" and element.get("type", "text") == "text"
-            parts.append(element.get("value") if is_filled_in else element.text)
+            is_text_field = name == "input" and element.get("type", "text") == "text"
+            parts.append(element.get("value") if is_text_field else element.text)
     return " ".join(filter(None, parts))
 
 
@@ -53,11 +53,13 @@ def lost_words(before: str, after: str) -> tuple[str, ...]:
     """List the first words that are rarer after a conversion than before it."""
     if not before or max(len(before), len(after)) > _MAX_TEXT_CHARS:
         return ()
-    given, kept = words_in(before), words_in(after)
+    old_words, new_words = words_in(before), words_in(after)
     # Markup may divide a word or join two, so each suspect is also looked for without the gaps.
-    all_given, all_kept = "".join(given), "".join(kept)
-    suspects = islice(Counter(given) - Counter(kept), _SEARCHED_CHARS // (len(before) + len(after) + 1))
-    lost = (word[:_WORD_CHARS] for word in suspects if all_kept.count(word) < all_given.count(word))
+    old_letters, new_letters = "".join(old_words), "".join(new_words)
+    suspects = islice(
+        Counter(old_words) - Counter(new_words), _MAX_SEARCHED_CHARS // (len(before) + len(after) + 1)
+    )
+    lost = (word[:_MAX_WORD_CHARS] for word in suspects if new_letters.count(word) < old_letters.count(word))
     return tuple(islice(lost, _MAX_LOST_WORDS))
 
 

@@ -9,20 +9,20 @@ import struct
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pknd.formats.capture.traces.changes import BadFormat, Change, Read, blanked
+from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt, zero_fill
 
 _MAX_BOXES = 4096
 _MAX_META_BYTES = 4 * 1024 * 1024
-_XMP = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
-_TITLES = b"mdir"
+_XMP_UUID = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
+_TITLE_HANDLER = b"mdir"
 """Handler type of an MP4 `meta` box that holds only a title and cover art. Such a box is not erased."""
-_NO_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
+_EMPTY_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
 """Empty Exif metadata, written in place of a picture's original Exif data."""
-_RAW = b"crx "
-_MOTION = b"mpvd"
+_CANON_RAW_BRAND = b"crx "
+_MOTION_PHOTO_BOX = b"mpvd"
 """Box with the video of a motion photo, which has its own GPS location."""
-_JPEG_XL = b"JXL "
-_JPEG_XL_TOLD = frozenset({b"Exif", b"xml ", b"jumb", b"brob", b"jbrd"})
+_JPEG_XL_BOX = b"JXL "
+_JPEG_XL_METADATA_BOXES = frozenset({b"Exif", b"xml ", b"jumb", b"brob", b"jbrd"})
 _MAX_CHUNKS = 16_384
 """Limit on the chunks of a track. Cameras write one or two a second."""
 
@@ -31,191 +31,200 @@ class Box(NamedTuple):
     """One section of an MP4-like file. The MP4 format calls its sections boxes."""
 
     kind: bytes
-    at: int  # The offset of the header.
+    header_offset: int  # The offset of the header.
     begin: int  # The offset of the content.
     end: int
 
 
-def is_boxes(head: bytes) -> bool:
-    return head[4:8] in (b"ftyp", b"moov", b"wide", _JPEG_XL)
+def is_box_format(head: bytes) -> bool:
+    return head[4:8] in (b"ftyp", b"moov", b"wide", _JPEG_XL_BOX)
 
 
-def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
+def read_boxes(read: ReadAt, begin: int, end: int) -> Iterator[Box]:
     """Yield the sections (boxes) of an MP4-like file that lie between two byte offsets."""
-    at = begin
+    offset = begin
     for _ in range(_MAX_BOXES):
         # QuickTime ends a list with four zeros.
-        if at + 8 > end:
+        if offset + 8 > end:
             return
-        head = read(at, 16)
+        head = read(offset, 16)
         if len(head) < 8:
             raise BadFormat
         (length,) = struct.unpack_from(">I", head)
-        first = at + 8
+        content_begin = offset + 8
         if length == 1:
             if len(head) < 16:
                 raise BadFormat
             (length,) = struct.unpack_from(">Q", head, 8)
-            first = at + 16
-        last = end if length == 0 else at + length
-        if last < first or last > end:
+            content_begin = offset + 16
+        box_end = end if length == 0 else offset + length
+        if box_end < content_begin or box_end > end:
             raise BadFormat
-        yield Box(head[4:8], at, first, last)
-        at = last
+        yield Box(head[4:8], offset, content_begin, box_end)
+        offset = box_end
     raise BadFormat
 
 
-def box_changes(read: Read, size: int) -> list[Change]:
+def box_changes(read: ReadAt, size: int) -> list[Change]:
     """List the edits that erase the GPS location and camera model from an MP4-like video or picture."""
-    if read(8, 4) == _RAW:
+    if read(8, 4) == _CANON_RAW_BRAND:
         raise BadFormat
-    if read(4, 4) == _JPEG_XL:
-        return [Change(one.at, one.end) for one in boxes(read, 0, size) if one.kind in _JPEG_XL_TOLD]
-    gone: list[Change] = []
-    for box in boxes(read, 0, size):
+    if read(4, 4) == _JPEG_XL_BOX:
+        return [
+            Change(box.header_offset, box.end)
+            for box in read_boxes(read, 0, size)
+            if box.kind in _JPEG_XL_METADATA_BOXES
+        ]
+    changes: list[Change] = []
+    for box in read_boxes(read, 0, size):
         if box.kind == b"meta":
-            gone += _of_picture(read, box)
-        elif box.kind == _MOTION:
-            gone += _blank(box)
+            changes += _picture_changes(read, box)
+        elif box.kind == _MOTION_PHOTO_BOX:
+            changes += _erase_box(box)
         elif box.kind == b"moov":
-            gone += _of_film(read, box)
-        elif box.kind == b"uuid" and read(box.begin, 16) == _XMP:
-            gone += _blank(box)
-    return gone
+            changes += _video_changes(read, box)
+        elif box.kind == b"uuid" and read(box.begin, 16) == _XMP_UUID:
+            changes += _erase_box(box)
+    return changes
 
 
-def _of_film(read: Read, parent: Box) -> Iterator[Change]:
-    for box in boxes(read, parent.begin, parent.end):
+def _video_changes(read: ReadAt, parent: Box) -> Iterator[Change]:
+    for box in read_boxes(read, parent.begin, parent.end):
         if box.kind == b"trak" and _is_telemetry(read, box):
-            if _inner(read, parent, b"mvex") is not None:
+            if _find_nested_box(read, parent, b"mvex") is not None:
                 # The data lies in fragments, which are not understood here.
                 raise BadFormat
-            yield from (blanked(begin, end) for begin, end in _chunks(read, box))
-            yield from _blank(box)
+            yield from (zero_fill(begin, end) for begin, end in _chunk_ranges(read, box))
+            yield from _erase_box(box)
         elif box.kind == b"trak":
-            yield from _of_film(read, box)
+            yield from _video_changes(read, box)
         elif box.kind == b"udta":
-            for one in boxes(read, box.begin, box.end):
-                if one.kind != b"meta" or _TITLES not in read(one.begin, 32):
-                    yield from _blank(one)
+            for child in read_boxes(read, box.begin, box.end):
+                if child.kind != b"meta" or _TITLE_HANDLER not in read(child.begin, 32):
+                    yield from _erase_box(child)
         elif box.kind in (b"meta", b"uuid"):
             # Apple's phones write place, maker and model here.
-            yield from _blank(box)
+            yield from _erase_box(box)
 
 
-def _inner(read: Read, box: Box, *path: bytes) -> Box | None:
+def _find_nested_box(read: ReadAt, box: Box, *path: bytes) -> Box | None:
     """Find a section (box) nested in an MP4 `box`, by a path of types such as `mdia`, `hdlr`."""
-    found: Box | None = box
+    current: Box | None = box
     for kind in path:
-        if found is None:
+        if current is None:
             return None
-        found = next((one for one in boxes(read, found.begin, found.end) if one.kind == kind), None)
-    return found
+        current = next(
+            (child for child in read_boxes(read, current.begin, current.end) if child.kind == kind), None
+        )
+    return current
 
 
-def _is_telemetry(read: Read, track: Box) -> bool:
+def _is_telemetry(read: ReadAt, track: Box) -> bool:
     """Tell whether a track of an MP4 video holds sensor data, such as an action camera's GPS route."""
-    handler = _inner(read, track, b"mdia", b"hdlr")
+    handler = _find_nested_box(read, track, b"mdia", b"hdlr")
     return handler is not None and read(handler.begin + 8, 4) == b"meta"
 
 
-def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
+def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
     """Yield the byte ranges of an MP4 file that hold the data of one track, such as its GPS track."""
-    table = _inner(read, track, b"mdia", b"minf", b"stbl")
+    table = _find_nested_box(read, track, b"mdia", b"minf", b"stbl")
     if table is None or table.end - table.begin > _MAX_META_BYTES:
         raise BadFormat
-    found = {
-        box.kind: _Table(read(box.begin + 4, box.end - box.begin - 4))
-        for box in boxes(read, table.begin, table.end)
+    tables = {
+        box.kind: _IntReader(read(box.begin + 4, box.end - box.begin - 4))
+        for box in read_boxes(read, table.begin, table.end)
     }
-    place_bytes = 8 if b"co64" in found else 4
-    places, runs, sizes = found[b"co64" if place_bytes == 8 else b"stco"], found[b"stsc"], found[b"stsz"]
-    samples_from = {}
-    for _ in range(runs.number(4)):
-        first = runs.number(4)
-        samples_from[first] = runs.number(4)
-        runs.number(4)
-    size_of_all = sizes.number(4)
-    sizes.number(4)
-    count, samples = places.number(4), 0
+    offset_bytes = 8 if b"co64" in tables else 4
+    offsets, runs, sizes = tables[b"co64" if offset_bytes == 8 else b"stco"], tables[b"stsc"], tables[b"stsz"]
+    samples_from_chunk = {}
+    for _ in range(runs.read_int(4)):
+        first_chunk = runs.read_int(4)
+        samples_from_chunk[first_chunk] = runs.read_int(4)
+        runs.read_int(4)
+    uniform_size = sizes.read_int(4)
+    sizes.read_int(4)
+    count, samples = offsets.read_int(4), 0
     if count > _MAX_CHUNKS:
         raise BadFormat
     for chunk in range(1, count + 1):
-        samples = samples_from.get(chunk, samples)
-        begin = places.number(place_bytes)
-        length = samples * size_of_all if size_of_all else sum(sizes.number(4) for _ in range(samples))
+        samples = samples_from_chunk.get(chunk, samples)
+        begin = offsets.read_int(offset_bytes)
+        length = samples * uniform_size if uniform_size else sum(sizes.read_int(4) for _ in range(samples))
         yield begin, begin + length
 
 
-def _blank(box: Box) -> tuple[Change, Change]:
+def _erase_box(box: Box) -> tuple[Change, Change]:
     """Return the edits that erase one section of an MP4 file."""
     # Players skip a box of the type `free`.
-    return Change(box.at + 4, box.at + 8, b"free"), blanked(box.begin, box.end)
+    return Change(box.header_offset + 4, box.header_offset + 8, b"free"), zero_fill(box.begin, box.end)
 
 
-def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
+def _picture_changes(read: ReadAt, meta: Box) -> Iterator[Change]:
     """Yield the edits that erase the Exif and XMP metadata of a HEIC or MP4-like file."""
     if meta.end - meta.begin > _MAX_META_BYTES:
         raise BadFormat
-    found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
+    boxes_by_kind = {box.kind: box for box in read_boxes(read, meta.begin + 4, meta.end)}
     # Without a table of contents the metadata cannot be located, so the whole box is erased.
-    if b"iinf" not in found or b"iloc" not in found:
-        yield from _blank(meta)
+    if b"iinf" not in boxes_by_kind or b"iloc" not in boxes_by_kind:
+        yield from _erase_box(meta)
         return
-    told = _told_items(read, found[b"iinf"])
-    data = found.get(b"idat")
-    for item, begin, end in _extents(read, found[b"iloc"], 0 if data is None else data.begin):
-        if item in told:
-            yield blanked(begin, end, told[item])
+    replacements = _find_metadata_items(read, boxes_by_kind[b"iinf"])
+    data_box = boxes_by_kind.get(b"idat")
+    for item_id, begin, end in _item_ranges(
+        read, boxes_by_kind[b"iloc"], 0 if data_box is None else data_box.begin
+    ):
+        if item_id in replacements:
+            yield zero_fill(begin, end, replacements[item_id])
 
 
-def _told_items(read: Read, info: Box) -> dict[int, bytes]:
+def _find_metadata_items(read: ReadAt, info: Box) -> dict[int, bytes]:
     """Find the ids of the Exif and XMP metadata entries in a HEIC picture."""
-    told = {}  # For each id, the empty metadata that will replace the entry.
+    replacements = {}  # For each id, the empty metadata that will replace the entry.
     count_bytes = 2 if read(info.begin, 1) == b"\0" else 4
-    for box in boxes(read, info.begin + 4 + count_bytes, info.end):
+    for box in read_boxes(read, info.begin + 4 + count_bytes, info.end):
         entry = read(box.begin, min(box.end - box.begin, 64))
-        is_long = entry[:1] == b"\x03"
-        (item,) = struct.unpack_from(">I" if is_long else ">H", entry, 4)
-        kind = entry[10:14] if is_long else entry[8:12]
+        has_long_id = entry[:1] == b"\x03"
+        (item_id,) = struct.unpack_from(">I" if has_long_id else ">H", entry, 4)
+        kind = entry[10:14] if has_long_id else entry[8:12]
         if kind == b"Exif":
-            told[item] = _NO_EXIF
+            replacements[item_id] = _EMPTY_EXIF
         elif kind == b"mime" and b"rdf+xml" in entry:
-            told[item] = b""
-    return told
+            replacements[item_id] = b""
+    return replacements
 
 
-def _extents(read: Read, places: Box, data: int) -> Iterator[tuple[int, int, int]]:
+def _item_ranges(read: ReadAt, locations: Box, data_offset: int) -> Iterator[tuple[int, int, int]]:
     """Yield the id and the byte range of each piece of data in a HEIC picture."""
-    # `places` is the location table (`iloc`). Some positions count from `data`, the offset of the `idat` box.
-    table = _Table(read(places.begin, places.end - places.begin))
-    version = table.number(4) >> 24
-    sizes = table.number(2)
-    of_offset, of_length, of_base = sizes >> 12, sizes >> 8 & 15, sizes >> 4 & 15
-    of_index = sizes & 15 if version else 0
-    for _ in range(table.number(4 if version == 2 else 2)):
-        item = table.number(4 if version == 2 else 2)
-        method = table.number(2) & 15 if version else 0
-        table.number(2)
-        base = table.number(of_base) + (data if method == 1 else 0)
-        for _ in range(table.number(2)):
-            table.number(of_index)
-            begin = base + table.number(of_offset)
-            length = table.number(of_length)
+    # `locations` is the location table (`iloc`). Some positions count from `data_offset`, the offset of the
+    # `idat` box.
+    table = _IntReader(read(locations.begin, locations.end - locations.begin))
+    version = table.read_int(4) >> 24
+    sizes = table.read_int(2)
+    offset_bytes, length_bytes, base_bytes = sizes >> 12, sizes >> 8 & 15, sizes >> 4 & 15
+    index_bytes = sizes & 15 if version else 0
+    for _ in range(table.read_int(4 if version == 2 else 2)):
+        item_id = table.read_int(4 if version == 2 else 2)
+        method = table.read_int(2) & 15 if version else 0
+        table.read_int(2)
+        base = table.read_int(base_bytes) + (data_offset if method == 1 else 0)
+        for _ in range(table.read_int(2)):
+            table.read_int(index_bytes)
+            begin = base + table.read_int(offset_bytes)
+            length = table.read_int(length_bytes)
             if method <= 1 and length:
-                yield item, begin, begin + length
+                yield item_id, begin, begin + length
 
 
-class _Table:
+class _IntReader:
     """Sequential reader of big-endian integers from bytes."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self._at = 0
+        self._offset = 0
 
-    def number(self, size: int) -> int:
-        part = self._data[self._at : self._at + size]
+    def read_int(self, size: int) -> int:
+        part = self._data[self._offset : self._offset + size]
         if len(part) < size:
             raise BadFormat
-        self._at += size
+        self._offset += size
         return int.from_bytes(part, "big")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-Read = Callable[[int, int], bytes]
+ReadAt = Callable[[int, int], bytes]
 """Function `read(offset, count)`, which returns fewer bytes at the end of the file."""
 Piece = tuple[int, int] | bytes | int
 """Part of a changed file: a range of the original, literal bytes, or a count of zero bytes."""
@@ -20,11 +20,11 @@ class Change(NamedTuple):
 
     begin: int
     end: int
-    instead: bytes = b""
-    zeros: int = 0  # The number of zero bytes that follow `instead`.
+    replacement: bytes = b""
+    zeros: int = 0  # The number of zero bytes that follow `replacement`.
 
 
-def blanked(begin: int, end: int, head: bytes = b"") -> Change:
+def zero_fill(begin: int, end: int, head: bytes = b"") -> Change:
     """Make an edit that overwrites a byte range of a file with zeros."""
     # `head` is written before the zeros, if it fits.
     head = head if len(head) <= end - begin else b""
@@ -34,25 +34,25 @@ def blanked(begin: int, end: int, head: bytes = b"") -> Change:
 def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
     """Describe an edited file as a sequence of original byte ranges and new bytes."""
     pieces: list[Piece] = []
-    at = 0
+    offset = 0
     for change in sorted(changes):
-        if change.begin < at or change.end > size or change.end < change.begin:
+        if change.begin < offset or change.end > size or change.end < change.begin:
             raise BadFormat
-        if change.begin > at:
-            pieces.append((at, change.begin))
-        pieces += [part for part in (change.instead, change.zeros) if part]
-        at = change.end
-    if pieces and at < size:
-        pieces.append((at, size))
+        if change.begin > offset:
+            pieces.append((offset, change.begin))
+        pieces += [part for part in (change.replacement, change.zeros) if part]
+        offset = change.end
+    if pieces and offset < size:
+        pieces.append((offset, size))
     return tuple(pieces) if changes else ()
 
 
-def reader_of(data: bytes) -> Read:
+def reader_of(data: bytes) -> ReadAt:
     """Make a `read(offset, count)` function for bytes in memory."""
-    return lambda at, count: data[at : at + count]
+    return lambda offset, count: data[offset : offset + count]
 
 
-def joined(pieces: Sequence[Piece], read: Read) -> bytes:
+def join_pieces(pieces: Sequence[Piece], read: ReadAt) -> bytes:
     """Build an edited file in memory from ranges of the original, new bytes and runs of zeros."""
     return b"".join(
         read(piece[0], piece[1] - piece[0])

@@ -11,124 +11,130 @@ import struct
 import zlib
 from collections.abc import Iterator
 
-from pknd.formats.capture.traces.changes import BadFormat, Change, Read
+from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt
 
-JPEG, PNG = b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n"
-_EXIF = b"Exif\0\0"
-_KEPT_APPS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
+JPEG_SIGNATURE, PNG_SIGNATURE = b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n"
+_EXIF_PREFIX = b"Exif\0\0"
+_NEEDED_APP_SEGMENTS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
 """JPEG application segments that are needed for display, with the prefix of each."""
-_COMMENT, _SCAN, _END = 0xFE, 0xDA, 0xD9
+_COMMENT_MARKER, _SCAN_MARKER, _END_MARKER = 0xFE, 0xDA, 0xD9
 _MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
 """Pattern for a JPEG marker that starts a segment or ends the picture."""
 _FIRST_WINDOW_BYTES, _WINDOW_BYTES = 4096, 1024 * 1024
 _MAX_SEGMENT_BYTES = 64 * 1024
-_PNG_TOLD = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
-_WEBP_DRAWN = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
-_WEBP_TOLD = {b"EXIF": 0x08, b"XMP ": 0x04}
+_PNG_METADATA_CHUNKS = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
+_WEBP_IMAGE_CHUNKS = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
+_WEBP_METADATA_FLAGS = {b"EXIF": 0x08, b"XMP ": 0x04}
 """WebP chunk types that hold metadata, each with its flag bit in the `VP8X` header."""
-_ORIENTATION = 0x0112
+_ORIENTATION_TAG = 0x0112
 
 
-def jpeg_changes(read: Read, size: int) -> list[Change]:
+def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
     """List the changes that remove a JPEG's metadata, and any data after its end."""
-    gone: list[Change] = []
-    at, turned = 2, 1
-    while at < size:
-        head = read(at, 4)
+    changes: list[Change] = []
+    offset, orientation = 2, 1
+    while offset < size:
+        head = read(offset, 4)
         if _MARKER.match(head) is None:
             # Decoders skip stray bytes, which may be the rest of a damaged segment.
-            following = _next_marker(read, at, size)
-            gone.append(Change(at, following))
-            at = following
+            next_offset = _next_marker(read, offset, size)
+            changes.append(Change(offset, next_offset))
+            offset = next_offset
             continue
         kind = head[1]
-        if kind == _END:
+        if kind == _END_MARKER:
             # Phones put a film behind the picture, with a place of its own.
-            if at + 2 < size:
-                gone.append(Change(at + 2, size))
+            if offset + 2 < size:
+                changes.append(Change(offset + 2, size))
             break
-        end = at + 2 + max(int.from_bytes(head[2:], "big"), 2)
+        end = offset + 2 + max(int.from_bytes(head[2:], "big"), 2)
         if end > size:
-            gone.append(Change(at, size))
+            changes.append(Change(offset, size))
             break
-        if kind == 0xE1 and read(at + 4, len(_EXIF)) == _EXIF:
-            turned = _turned(read(at + 4 + len(_EXIF), end - at))
-        if kind == _SCAN:
+        if kind == 0xE1 and read(offset + 4, len(_EXIF_PREFIX)) == _EXIF_PREFIX:
+            orientation = _read_orientation(read(offset + 4 + len(_EXIF_PREFIX), end - offset))
+        if kind == _SCAN_MARKER:
             end = _next_marker(read, end, size)
-        elif not _is_drawn(kind, read(at + 4, 16)):
-            gone.append(Change(at, end))
-        at = end
-    if turned != 1:
-        gone.append(Change(2, 2, _turning(turned)))
-    return gone
+        elif not _is_needed_segment(kind, read(offset + 4, 16)):
+            changes.append(Change(offset, end))
+        offset = end
+    if orientation != 1:
+        changes.append(Change(2, 2, _jpeg_orientation_segment(orientation)))
+    return changes
 
 
-def _is_drawn(kind: int, begin: bytes) -> bool:
+def _is_needed_segment(kind: int, head: bytes) -> bool:
     if 0xE0 <= kind <= 0xEF:
-        known = _KEPT_APPS.get(kind)
-        return known is not None and begin.startswith(known)
-    return kind != _COMMENT
+        prefix = _NEEDED_APP_SEGMENTS.get(kind)
+        return prefix is not None and head.startswith(prefix)
+    return kind != _COMMENT_MARKER
 
 
-def _next_marker(read: Read, at: int, size: int) -> int:
+def _next_marker(read: ReadAt, offset: int, size: int) -> int:
     """Return the offset of a JPEG's next marker, or the file's size if there is none."""
     window = _FIRST_WINDOW_BYTES
-    while len(part := read(at, min(window, size - at))) > 1:
-        if (found := _MARKER.search(part)) is not None:
-            return at + found.start()
-        at += len(part) - 1
+    while len(part := read(offset, min(window, size - offset))) > 1:
+        if (match := _MARKER.search(part)) is not None:
+            return offset + match.start()
+        offset += len(part) - 1
         window = _WINDOW_BYTES
     return size
 
 
-def _turned(tiff: bytes) -> int:
+def _read_orientation(tiff: bytes) -> int:
     """Read the orientation (1 to 8) from Exif data. The default is 1."""
     order = {b"II": "<", b"MM": ">"}.get(tiff[:2])
     if order is None:
         return 1
     try:
-        (first,) = struct.unpack_from(f"{order}I", tiff, 4)
-        (entries,) = struct.unpack_from(f"{order}H", tiff, first)
-        for number in range(entries):
-            tag, _, _, value = struct.unpack_from(f"{order}HHIH", tiff, first + 2 + 12 * number)
-            if tag == _ORIENTATION:
+        (table_offset,) = struct.unpack_from(f"{order}I", tiff, 4)
+        (entry_count,) = struct.unpack_from(f"{order}H", tiff, table_offset)
+        for number in range(entry_count):
+            tag, _, _, value = struct.unpack_from(f"{order}HHIH", tiff, table_offset + 2 + 12 * number)
+            if tag == _ORIENTATION_TAG:
                 return value if 1 <= value <= 8 else 1
     except struct.error:
         return 1
     return 1
 
 
-def _turning(turned: int) -> bytes:
+def _jpeg_orientation_segment(orientation: int) -> bytes:
     """Build a JPEG Exif segment that has only the orientation."""
-    tiff = struct.pack(">2sHIHHHIHHI", b"MM", 42, 8, 1, _ORIENTATION, 3, 1, turned, 0, 0)
-    body = _EXIF + tiff
+    tiff = struct.pack(">2sHIHHHIHHI", b"MM", 42, 8, 1, _ORIENTATION_TAG, 3, 1, orientation, 0, 0)
+    body = _EXIF_PREFIX + tiff
     return struct.pack(">BBH", 0xFF, 0xE1, len(body) + 2) + body
 
 
-def png_changes(read: Read, size: int) -> list[Change]:
+def png_changes(read: ReadAt, size: int) -> list[Change]:
     """List the changes that remove a PNG's metadata."""
-    gone: list[Change] = []
-    at = len(PNG)
-    if read(at + 4, 4) != b"IHDR":
+    changes: list[Change] = []
+    offset = len(PNG_SIGNATURE)
+    if read(offset + 4, 4) != b"IHDR":
         raise BadFormat
-    while at < size:
-        head = read(at, 8)
+    while offset < size:
+        head = read(offset, 8)
         kind = head[4:]
         if len(kind) < 4 or not kind.isalpha():
             # Decoders stop here.
-            return [*gone, Change(at, size)]
-        end = min(at + 12 + int.from_bytes(head[:4], "big"), size)
-        if kind in _PNG_TOLD:
-            turned = _turned(read(at + 8, min(end - at, _MAX_SEGMENT_BYTES))) if kind == b"eXIf" else 1
-            gone.append(Change(at, end, _png_turning(turned) if turned != 1 else b""))
-        at = end
+            return [*changes, Change(offset, size)]
+        end = min(offset + 12 + int.from_bytes(head[:4], "big"), size)
+        if kind in _PNG_METADATA_CHUNKS:
+            orientation = (
+                _read_orientation(read(offset + 8, min(end - offset, _MAX_SEGMENT_BYTES)))
+                if kind == b"eXIf"
+                else 1
+            )
+            changes.append(
+                Change(offset, end, _png_orientation_chunk(orientation) if orientation != 1 else b"")
+            )
+        offset = end
         if kind == b"IEND":
             break
-    return [*gone, Change(at, size)] if at < size else gone
+    return [*changes, Change(offset, size)] if offset < size else changes
 
 
-def _png_turning(turned: int) -> bytes:
-    body = b"eXIf" + _turning(turned)[4 + len(_EXIF) :]
+def _png_orientation_chunk(orientation: int) -> bytes:
+    body = b"eXIf" + _jpeg_orientation_segment(orientation)[4 + len(_EXIF_PREFIX) :]
     return struct.pack(">I", len(body) - 4) + body + struct.pack(">I", zlib.crc32(body))
 
 
@@ -136,31 +142,31 @@ def is_webp(head: bytes) -> bool:
     return head[:4] == b"RIFF" and head[8:12] == b"WEBP"
 
 
-def webp_changes(read: Read, size: int) -> list[Change]:
+def webp_changes(read: ReadAt, size: int) -> list[Change]:
     """List the changes that remove a WebP picture's metadata, and any data after its end."""
     (length,) = struct.unpack("<I", read(4, 4))
-    whole = min(size, 8 + length)
-    if whole < 12:
+    picture_end = min(size, 8 + length)
+    if picture_end < 12:
         raise BadFormat
-    chunks = list(_webp_chunks(read, whole))
-    gone = [Change(begin, end) for kind, begin, end in chunks if kind not in _WEBP_DRAWN]
-    if gone:
-        told = 0
+    chunks = list(_webp_chunks(read, picture_end))
+    changes = [Change(begin, end) for kind, begin, end in chunks if kind not in _WEBP_IMAGE_CHUNKS]
+    if changes:
+        metadata_flags = 0
         for kind, _, _ in chunks:
-            told |= _WEBP_TOLD.get(kind, 0)
-        left = whole - 8 - sum(change.end - change.begin for change in gone)
-        gone.append(Change(4, 8, struct.pack("<I", left)))
+            metadata_flags |= _WEBP_METADATA_FLAGS.get(kind, 0)
+        new_length = picture_end - 8 - sum(change.end - change.begin for change in changes)
+        changes.append(Change(4, 8, struct.pack("<I", new_length)))
         for kind, begin, _ in chunks:
             if kind == b"VP8X":
-                gone.append(Change(begin + 8, begin + 9, bytes([read(begin + 8, 1)[0] & ~told])))
-    return [*gone, Change(whole, size)] if whole < size else gone
+                changes.append(Change(begin + 8, begin + 9, bytes([read(begin + 8, 1)[0] & ~metadata_flags])))
+    return [*changes, Change(picture_end, size)] if picture_end < size else changes
 
 
-def _webp_chunks(read: Read, size: int) -> Iterator[tuple[bytes, int, int]]:
-    at = 12
-    while at < size:
-        head = read(at, 8)
+def _webp_chunks(read: ReadAt, size: int) -> Iterator[tuple[bytes, int, int]]:
+    offset = 12
+    while offset < size:
+        head = read(offset, 8)
         length = int.from_bytes(head[4:], "little")
-        end = min(at + 8 + length + length % 2, size)
-        yield head[:4], at, end
-        at = end
+        end = min(offset + 8 + length + length % 2, size)
+        yield head[:4], offset, end
+        offset = end

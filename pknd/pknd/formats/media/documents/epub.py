@@ -7,29 +7,33 @@ from typing import BinaryIO
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.documents.package import Package, resolved
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.package import Package, resolve_part
+from pknd.formats.missing_text import ExtractionProblem
 
-_ENCRYPTION = "META-INF/encryption.xml"
+_ENCRYPTION_PART = "META-INF/encryption.xml"
 
 
-def read_epub(file: BinaryIO, found: Extraction) -> None:
+def read_epub(file: BinaryIO, extraction: Extraction) -> None:
     package = Package(file)
-    main = next(package.elements("META-INF/container.xml", "rootfile")).get("full-path")
-    package.describe(main, found, "date")
+    main = next(package.iter_elements("META-INF/container.xml", "rootfile")).get("full-path")
+    package.extract_metadata(main, extraction, "date")
     parts = {
-        one.get("id"): resolved(main, one.get("href", ""))
-        for one in package.elements(main, "item")
-        if not one.get("media-type", "").startswith("image/")
+        manifest_item.get("id"): resolve_part(main, manifest_item.get("href", ""))
+        for manifest_item in package.iter_elements(main, "item")
+        if not manifest_item.get("media-type", "").startswith("image/")
     }
     # Free books list their fonts here too.
-    ciphers = package.elements(_ENCRYPTION, "CipherReference") if _ENCRYPTION in package else ()
-    encrypted = {resolved("", one.get("URI", "")) for one in ciphers}
-    for part in filter(None, [parts.get(one.get("idref")) for one in package.elements(main, "itemref")]):
+    ciphers = (
+        package.iter_elements(_ENCRYPTION_PART, "CipherReference") if _ENCRYPTION_PART in package else ()
+    )
+    encrypted = {resolve_part("", cipher.get("URI", "")) for cipher in ciphers}
+    for part in filter(
+        None, [parts.get(reference.get("idref")) for reference in package.iter_elements(main, "itemref")]
+    ):
         if part in encrypted:
-            found.problem = Problem.ENCRYPTED
+            extraction.problem = ExtractionProblem.ENCRYPTED
         elif part not in package:
-            found.problem = Problem.DAMAGED
+            extraction.problem = ExtractionProblem.DAMAGED
         else:
-            for line in body_text(decode_html(b"".join(package.chunks(part)), "utf-8")).splitlines():
-                found.add(line)
+            for line in body_text(decode_html(b"".join(package.read_chunks(part)), "utf-8")).splitlines():
+                extraction.add_text(line)

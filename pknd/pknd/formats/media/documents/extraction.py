@@ -10,20 +10,20 @@ from importlib import import_module
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
-from pknd.formats.media.documents.blocks import Element, element, paragraphs
-from pknd.formats.media.facts import Facts, Hidden
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.blocks import Element, make_element, paragraph_texts
+from pknd.formats.media.facts import Facts, HiddenContent
+from pknd.formats.missing_text import ExtractionProblem
 
-TEXT_CHARS = 4 * 1024 * 1024
+MAX_TEXT_CHARS = 4 * 1024 * 1024
 """Some 1,500 printed pages."""
-WHOLE_BYTES = 64 * 1024 * 1024
+MAX_IN_MEMORY_BYTES = 64 * 1024 * 1024
 """Largest file that is parsed in memory."""
-_SECONDS = 16.0
+_TIMEOUT_SECONDS = 16.0
 """Leaves time to answer before the alarm ends the process."""
-_TITLE_CHARS = 300
-_DATES_MS = range(315_619_200_000, 2**42)
+_MAX_TITLE_CHARS = 300
+_PLAUSIBLE_DATES_MS = range(315_619_200_000, 2**42)
 """Programs write the first day of 1601, 1970 or 1980 for an unknown date."""
-_PLACEHOLDER = re.compile(
+_PLACEHOLDER_TITLE = re.compile(
     r"(?i)[\W\d_]*|microsoft \w+ - .*|(?:[a-z]:\\|\\\\|file:/|about:blank).*|[(\[<]?(?:"
     r"(?:untitled|unnamed|new|blank|word|pdf|powerpoint|scanned)[ -]"
     r"(?:document|presentation|präsentation|spreadsheet|image)|présentation powerpoint"
@@ -32,7 +32,7 @@ _PLACEHOLDER = re.compile(
     r"|unbenannt|ohne titel|sans titre|sin título|senza titolo|без названия|无标题|無題"
     r")[ _-]?\d{0,3}[)\]>]?"
 )
-_SOURCES = {
+_SOURCE_FILE_SUFFIXES = {
     *DOCUMENT_BY_SUFFIX,
     *UNREAD_SUFFIXES,
     ".tex",
@@ -44,13 +44,13 @@ _SOURCES = {
     ".jpg",
     ".png",
 }
-_UNSEEN = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufffe\uffff]")
+_INVISIBLE_CHARS = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufffe\uffff]")
 
 
-class Unreadable(Exception):
+class UnreadableDocument(Exception):
     """A reader cannot go on."""
 
-    def __init__(self, problem: Problem) -> None:
+    def __init__(self, problem: ExtractionProblem) -> None:
         super().__init__(problem)
         self.problem = problem
 
@@ -60,118 +60,124 @@ class Extraction:
 
     def __init__(self, *, has_layout: bool = False) -> None:
         self.title = ""
-        self.dated: int | None = None
-        self.pages: int | None = None
-        self.problem: Problem | None = None
+        self.date_ms: int | None = None
+        self.page_count: int | None = None
+        self.problem: ExtractionProblem | None = None
         self.lines: list[str] = []
-        self.hidden: set[Hidden] = set()
-        self.covered: list[int] = []
-        self.layout = element("div") if has_layout else None
+        self.hidden: set[HiddenContent] = set()
+        self.covered_pictures: list[int] = []
+        self.layout = make_element("div") if has_layout else None
         """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
-        self.expected = ""
+        self.expected_text = ""
         """Text that the layout must have, from a second and simpler reading of the file."""
-        self._chars = self._breaks = 0
+        self._char_count = self._pending_page_breaks = 0
         self._is_on_page = False
-        self._until = time.perf_counter() + _SECONDS
-        self._worked = time.process_time()
+        self._deadline = time.perf_counter() + _TIMEOUT_SECONDS
+        self._cpu_time_at_start = time.process_time()
 
     def offer_title(self, title: str) -> None:
         """Take the first title that is neither a program's placeholder nor a file name."""
-        title = " ".join(_UNSEEN.sub("", title).split())
-        if self.title or len(title) > _TITLE_CHARS:
+        title = " ".join(_INVISIBLE_CHARS.sub("", title).split())
+        if self.title or len(title) > _MAX_TITLE_CHARS:
             return
-        if not _PLACEHOLDER.fullmatch(title) and suffix_of(title) not in _SOURCES:
+        if not _PLACEHOLDER_TITLE.fullmatch(title) and suffix_of(title) not in _SOURCE_FILE_SUFFIXES:
             self.title = title
 
-    def offer_date(self, moment: int | None) -> None:
+    def offer_date(self, date_ms: int | None) -> None:
         """Take the first plausible date, in ms since 1970."""
-        if self.dated is None and moment is not None and moment in _DATES_MS:
-            self.dated = moment
+        if self.date_ms is None and date_ms is not None and date_ms in _PLAUSIBLE_DATES_MS:
+            self.date_ms = date_ms
 
     def begin_page(self) -> None:
         """Begin a page or slide. Empty and hidden ones have numbers too."""
-        self._breaks += self._is_on_page
+        self._pending_page_breaks += self._is_on_page
         self._is_on_page = True
 
-    def add(self, text: str, *, is_timed: bool = True) -> None:
-        """Add a paragraph. Raises Unreadable at a limit."""
-        if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
-            self.lines.append(PAGE_BREAK * self._breaks + "\n".join(text.splitlines()))
-            self._chars += len(text) + 2 + self._breaks
-            self._breaks = 0
-        if self._chars > TEXT_CHARS:
-            raise Unreadable(Problem.TOO_LARGE)
-        if is_timed:
-            self.check_time()
+    def add_text(self, text: str, *, checks_deadline: bool = True) -> None:
+        """Add a paragraph. Raises UnreadableDocument at a limit."""
+        if text := _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1]).strip():
+            self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
+            self._char_count += len(text) + 2 + self._pending_page_breaks
+            self._pending_page_breaks = 0
+        if self._char_count > MAX_TEXT_CHARS:
+            raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
+        if checks_deadline:
+            self.check_deadline()
 
-    def show(self, block: Element, pages: Sequence[int] = ()) -> None:
-        """Add a block that was read to the text and to the layout. Raises Unreadable if it is too long.
+    def add_block(self, block: Element, page_starts: Sequence[int] = ()) -> None:
+        """Add a block that was read to the text and to the layout.
 
-        `pages` are the positions of the children at which a page begins.
+        Raises UnreadableDocument if it is too long.
+
+        `page_starts` are the positions of the children at which a page begins.
         """
         if self.layout is not None:
             self.layout.append(block)
-        begun = Counter(pages)
-        for at, part in enumerate(block if pages else [block]):
-            for _ in range(begun[at]):
+        pages_by_index = Counter(page_starts)
+        for index, part in enumerate(block if page_starts else [block]):
+            for _ in range(pages_by_index[index]):
                 self.begin_page()
-            for text in paragraphs(part):
-                self.add(text, is_timed=False)
+            for text in paragraph_texts(part):
+                self.add_text(text, checks_deadline=False)
 
     @property
-    def is_late(self) -> bool:
-        return time.perf_counter() > self._until
+    def is_timed_out(self) -> bool:
+        return time.perf_counter() > self._deadline
 
     @property
-    def lateness(self) -> Problem:
+    def timeout_problem(self) -> ExtractionProblem:
         """Tell whether the file used the time up, or other programs did."""
-        return Problem.BUSY if time.process_time() - self._worked < _SECONDS * 0.75 else Problem.TOO_LARGE
+        return (
+            ExtractionProblem.BUSY
+            if time.process_time() - self._cpu_time_at_start < _TIMEOUT_SECONDS * 0.75
+            else ExtractionProblem.TOO_LARGE
+        )
 
-    def check_time(self) -> None:
-        if self.is_late:
-            raise Unreadable(self.lateness)
+    def check_deadline(self) -> None:
+        if self.is_timed_out:
+            raise UnreadableDocument(self.timeout_problem)
 
-    def read(self, kind: FileFormat, file: BinaryIO) -> None:
+    def read_document(self, file_format: FileFormat, file: BinaryIO) -> None:
         """Add a document, and note why its reader stopped early."""
         try:
-            reader_of(kind)(file, self)
-        except Unreadable as error:
+            load_reader(file_format)(file, self)
+        except UnreadableDocument as error:
             self.problem = error.problem
         except MemoryError:
-            self.problem = Problem.TOO_LARGE
+            self.problem = ExtractionProblem.TOO_LARGE
         except ImportError:
-            self.problem = Problem.READER
+            self.problem = ExtractionProblem.READER
         except Exception:  # the libraries raise whatever a damaged file makes them raise
-            self.problem = Problem.DAMAGED
+            self.problem = ExtractionProblem.DAMAGED
 
 
-def reader_of(kind: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
+def load_reader(file_format: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
     """Load the reader that the table names."""
-    module, _, name = kind.reader.partition(":")
+    module, _, name = file_format.reader.partition(":")
     reader: Callable[[BinaryIO, Extraction], None] = getattr(import_module(f"{__package__}.{module}"), name)
     return reader
 
 
-def document_facts(kind: FileFormat, file: BinaryIO) -> Facts:
-    found = Extraction()
-    found.read(kind, file)
-    text = "\n\n".join(found.lines)[:TEXT_CHARS]
-    problem = found.problem or (None if text else Problem.EMPTY)
-    hidden = tuple(one for one in Hidden if one in found.hidden)
+def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
+    extraction = Extraction()
+    extraction.read_document(file_format, file)
+    text = "\n\n".join(extraction.lines)[:MAX_TEXT_CHARS]
+    problem = extraction.problem or (None if text else ExtractionProblem.EMPTY)
+    hidden = tuple(hidden_kind for hidden_kind in HiddenContent if hidden_kind in extraction.hidden)
     return Facts(
-        found.title,
-        pages=found.pages,
+        extraction.title,
+        pages=extraction.page_count,
         text=text,
-        dated=found.dated,
+        dated=extraction.date_ms,
         problem=problem,
         hidden=hidden,
-        covered=tuple(map(str, found.covered)),
+        covered=tuple(map(str, extraction.covered_pictures)),
     )
 
 
-def whole(file: BinaryIO) -> bytes:
-    """Read all of a file. Raises Unreadable for a large one."""
-    data = file.read(WHOLE_BYTES + 1)
-    if len(data) > WHOLE_BYTES:
-        raise Unreadable(Problem.TOO_LARGE)
+def read_whole_file(file: BinaryIO) -> bytes:
+    """Read all of a file. Raises UnreadableDocument for a large one."""
+    data = file.read(MAX_IN_MEMORY_BYTES + 1)
+    if len(data) > MAX_IN_MEMORY_BYTES:
+        raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
     return data

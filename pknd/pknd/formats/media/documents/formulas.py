@@ -3,27 +3,29 @@
 from __future__ import annotations
 
 from pknd.formats.media.documents.blocks import Element
-from pknd.formats.media.documents.package import name_of
-from pknd.formats.media.documents.word_styles import value
+from pknd.formats.media.documents.package import local_name
+from pknd.formats.media.documents.word_styles import property_value
 
-_BEFORE = {"sub": "_", "sup": "^", "den": "/", "num": "", "lim": "_", "deg": "^"}
+_PREFIXES = {"sub": "_", "sup": "^", "den": "/", "num": "", "lim": "_", "deg": "^"}
 
 
-def linear(formula: Element) -> str:
-    name = name_of(formula)
+def formula_to_text(formula: Element) -> str:
+    name = local_name(formula)
     if name == "t":
         return formula.text or ""
-    parts = [linear(one) for one in formula if not name_of(one).endswith("Pr")]
+    parts = [formula_to_text(child) for child in formula if not local_name(child).endswith("Pr")]
     text = "".join(parts)
-    if name in _BEFORE and text:
-        return _BEFORE[name] + (text if text.isdecimal() or len(text) == 1 else f"({text})")
+    if name in _PREFIXES and text:
+        return _PREFIXES[name] + (text if text.isdecimal() or len(text) == 1 else f"({text})")
     if name == "d":
-        begin, end = (value(formula, f"dPr/{one}") for one in ("begChr", "endChr"))
+        begin, end = (property_value(formula, f"dPr/{tag}") for tag in ("begChr", "endChr"))
         return ("(" if begin is None else begin) + ", ".join(parts) + (")" if end is None else end)
     if name == "rad" and parts:
         return f"√{''.join(parts[:-1])}({parts[-1]})"
     if name == "nary":
-        return (value(formula, "naryPr/chr") or "∫") + "".join(parts[:-1]) + " " + "".join(parts[-1:])
+        return (
+            (property_value(formula, "naryPr/chr") or "∫") + "".join(parts[:-1]) + " " + "".join(parts[-1:])
+        )
     if name == "f":
         return f" {text} "
     return {"func": " ", "oMathPara": " ", "mr": ", ", "m": "; ", "eqArr": "; "}.get(name, "").join(parts)

@@ -6,55 +6,66 @@ from typing import BinaryIO
 
 from pkn_protocol.file_formats import FileFormat, suffix_of
 from pknd.formats.capture.syntax.lost_words import lost_words
-from pknd.formats.media.documents.blocks import element, finished
-from pknd.formats.media.documents.extraction import Extraction, Unreadable, whole
+from pknd.formats.media.documents.blocks import blocks_to_html, make_element
+from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument, read_whole_file
 from pknd.formats.media.documents.package import Package
-from pknd.formats.media.documents.pictures import named_picture
-from pknd.formats.media.documents.rtf import rtf_picture
-from pknd.formats.media.documents.word import SIMPLER
-from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.pictures import load_picture
+from pknd.formats.media.documents.rtf import extract_rtf_picture
+from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, HiddenContent
+from pknd.formats.missing_text import ExtractionProblem
 
 _MAX_PICTURES = 1000
 
 
-def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
-    found = Extraction(has_layout=True)
-    found.read(kind, file)
-    if (root := found.layout) is None:
-        raise Unreadable(Problem.READER)
-    has_content = root.find(".//img") is not None or root.xpath("normalize-space()").replace(SIMPLER, "")
-    numbers: dict[str, int] = {}
-    lost, lost_pictures = lost_words(found.expected, " ".join(root.itertext())), 0
+def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
+    extraction = Extraction(has_layout=True)
+    extraction.read_document(file_format, file)
+    if (root := extraction.layout) is None:
+        raise UnreadableDocument(ExtractionProblem.READER)
+    has_content = root.find(".//img") is not None or root.xpath("normalize-space()").replace(
+        SIMPLE_LAYOUT_NOTICE, ""
+    )
+    picture_numbers: dict[str, int] = {}
+    lost, lost_pictures = lost_words(extraction.expected_text, " ".join(root.itertext())), 0
     for picture in root.iter("img"):
-        name, words = picture.get("src", ""), picture.get("alt", "")
-        if suffix_of(name) in PICTURE_TYPES and len(numbers) < _MAX_PICTURES:
-            picture.set("src", str(numbers.setdefault(name, len(numbers))))
+        name, alt_text = picture.get("src", ""), picture.get("alt", "")
+        if suffix_of(name) in PICTURE_TYPES and len(picture_numbers) < _MAX_PICTURES:
+            picture.set("src", str(picture_numbers.setdefault(name, len(picture_numbers))))
         else:
             lost_pictures += 1
             picture.attrib.clear()
-            picture.tag, picture.text = "em", f"[{words or 'A picture'}: see the original file]"
-    if found.problem is not None:
-        root.insert(0, note := element("p"))
-        element("em", note, f"This is only a part of the file: {found.problem}. Save the file to see all.")
+            picture.tag, picture.text = "em", f"[{alt_text or 'A picture'}: see the original file]"
+    if extraction.problem is not None:
+        root.insert(0, note := make_element("p"))
+        make_element(
+            "em", note, f"This is only a part of the file: {extraction.problem}. Save the file to see all."
+        )
     elif lost:
-        element("em", element("p", root), "Some words are missing here. The original file has them.")
+        make_element(
+            "em", make_element("p", root), "Some words are missing here. The original file has them."
+        )
     return Facts(
-        found.title,
-        dated=found.dated,
-        problem=found.problem,
-        hidden=tuple(one for one in Hidden if one in found.hidden),
-        html=finished(root) if has_content else "",
-        pictures=tuple(numbers),
+        extraction.title,
+        dated=extraction.date_ms,
+        problem=extraction.problem,
+        hidden=tuple(hidden_kind for hidden_kind in HiddenContent if hidden_kind in extraction.hidden),
+        html=blocks_to_html(root) if has_content else "",
+        pictures=tuple(picture_numbers),
         lost_words=lost,
         lost_pictures=lost_pictures,
-        covered=tuple(map(str, found.covered)),
+        covered=tuple(map(str, extraction.covered_pictures)),
     )
 
 
-def picture_in(file: BinaryIO, name: str) -> bytes:
+def extract_picture(file: BinaryIO, name: str) -> bytes:
     is_zip = file.read(2) == b"PK"
     file.seek(0)
-    return named_picture(
-        name, lambda part: b"".join(Package(file).chunks(part)) if is_zip else rtf_picture(whole(file), part)
+    return load_picture(
+        name,
+        lambda part: (
+            b"".join(Package(file).read_chunks(part))
+            if is_zip
+            else extract_rtf_picture(read_whole_file(file), part)
+        ),
     )

@@ -11,50 +11,52 @@ from typing import BinaryIO
 
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.text.encodings import decode_html
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.syntax.html import body_text
-from pknd.formats.media.documents.extraction import Extraction, whole
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.extraction import Extraction, read_whole_file
+from pknd.formats.missing_text import ExtractionProblem
 
 # All headers are read as free text: the parser of addresses fails on some that people send.
 _POLICY = default.clone(header_factory=HeaderRegistry(use_default_map=False))
 _SHOWN_HEADERS = ("From", "To", "Cc")
-_ENCRYPTED = ("multipart/encrypted", "application/pkcs7-mime", "application/x-pkcs7-mime")
+_ENCRYPTED_TYPES = ("multipart/encrypted", "application/pkcs7-mime", "application/x-pkcs7-mime")
 
 
-def read_mail(file: BinaryIO, found: Extraction) -> None:
-    mail = message_from_bytes(whole(file).removeprefix(b"\xef\xbb\xbf").lstrip(), policy=_POLICY)
-    found.title = found.title or " ".join(mail.get("Subject", "").split())
-    found.offer_date(moment_of(mail.get("Date", "")))
-    _add_part(mail, found)
+def read_mail(file: BinaryIO, extraction: Extraction) -> None:
+    mail = message_from_bytes(read_whole_file(file).removeprefix(b"\xef\xbb\xbf").lstrip(), policy=_POLICY)
+    extraction.title = extraction.title or " ".join(mail.get("Subject", "").split())
+    extraction.offer_date(parse_date(mail.get("Date", "")))
+    _add_part(mail, extraction)
 
 
-def _add_part(part: Message, found: Extraction) -> None:
-    found.add("\n".join(f"{name}: {part[name]}" for name in _SHOWN_HEADERS if part[name]))
-    if (subject := " ".join(part.get("Subject", "").split())) != found.title:
-        found.add(subject)
-    kind, name = part.get_content_type(), part.get_filename("")
-    found.add(name and f"Attachment: {name}")
-    if kind in _ENCRYPTED:
-        found.problem = Problem.ENCRYPTED
+def _add_part(part: Message, extraction: Extraction) -> None:
+    extraction.add_text("\n".join(f"{name}: {part[name]}" for name in _SHOWN_HEADERS if part[name]))
+    if (subject := " ".join(part.get("Subject", "").split())) != extraction.title:
+        extraction.add_text(subject)
+    content_type, name = part.get_content_type(), part.get_filename("")
+    extraction.add_text(name and f"Attachment: {name}")
+    if content_type in _ENCRYPTED_TYPES:
+        extraction.problem = ExtractionProblem.ENCRYPTED
     elif part.is_multipart():
-        parts = [one for one in part.get_payload() if isinstance(one, Message)]
-        if kind == "multipart/alternative":
-            _add_richest(parts, found)
+        parts = [subpart for subpart in part.get_payload() if isinstance(subpart, Message)]
+        if content_type == "multipart/alternative":
+            _add_best_alternative(parts, extraction)
             return
-        for one in parts:
-            _add_part(one, found)
+        for subpart in parts:
+            _add_part(subpart, extraction)
     elif isinstance(data := part.get_payload(decode=True), bytes):
-        if (document := document_format(kind, name)) is not None:
-            found.read(document, io.BytesIO(data))
-        elif kind.startswith(("text/", "multipart/")):
+        if (document := document_format(content_type, name)) is not None:
+            extraction.read_document(document, io.BytesIO(data))
+        elif content_type.startswith(("text/", "multipart/")):
             text = decode_html(data, part.get_content_charset())
-            found.add(body_text(text) if kind == "text/html" else text)
+            extraction.add_text(body_text(text) if content_type == "text/html" else text)
 
 
-def _add_richest(alternatives: list[Message], found: Extraction) -> None:
+def _add_best_alternative(alternatives: list[Message], extraction: Extraction) -> None:
     """Add the last alternative that has text. The first may only say that the mail needs HTML."""
-    before = len(found.lines)
-    for one in sorted(alternatives, key=lambda one: one.get_content_type() != "text/calendar")[::-1]:
-        if len(found.lines) == before:
-            _add_part(one, found)
+    line_count = len(extraction.lines)
+    for alternative in sorted(alternatives, key=lambda part: part.get_content_type() != "text/calendar")[
+        ::-1
+    ]:
+        if len(extraction.lines) == line_count:
+            _add_part(alternative, extraction)

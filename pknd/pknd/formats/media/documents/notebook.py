@@ -6,32 +6,32 @@ import json
 import re
 from typing import BinaryIO
 
-from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.capture.syntax.headings import heading_of
-from pknd.formats.media.documents.extraction import Extraction, whole
+from pknd.formats.capture.fields.dates import parse_date
+from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 
-_NO_WORDS = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
+_NON_TEXT = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
 """Colours for a terminal, and pasted pictures."""
 _TITLE_CELLS = 3
 """Banners and links often stand before the title."""
 
 
-def read_notebook(file: BinaryIO, found: Extraction) -> None:
-    notebook = json.loads(whole(file))
-    stated = notebook.get("metadata") or {}
-    found.offer_title(_text(stated.get("title")))
-    found.offer_date(moment_of(_text(stated.get("date"))))
+def read_notebook(file: BinaryIO, extraction: Extraction) -> None:
+    notebook = json.loads(read_whole_file(file))
+    metadata = notebook.get("metadata") or {}
+    extraction.offer_title(_clean_text(metadata.get("title")))
+    extraction.offer_date(parse_date(_clean_text(metadata.get("date"))))
     # Format 3 has worksheets, and calls the source of code `input`.
     cells = [cell for sheet in notebook.get("worksheets") or [notebook] for cell in sheet["cells"]]
     for number, cell in enumerate(cells):
-        source = _text(cell.get("source") or cell.get("input"))
+        source = _clean_text(cell.get("source") or cell.get("input"))
         if number < _TITLE_CELLS and cell.get("cell_type") == "markdown":
-            found.offer_title(heading_of(source))
-        found.add(source)
+            extraction.offer_title(title_heading(source))
+        extraction.add_text(source)
         for output in cell.get("outputs") or ():
             data = output.get("data") or {}
-            found.add(
-                _text(
+            extraction.add_text(
+                _clean_text(
                     output.get("text")
                     or output.get("evalue")
                     or data.get("text/markdown")
@@ -40,6 +40,6 @@ def read_notebook(file: BinaryIO, found: Extraction) -> None:
             )
 
 
-def _text(value: object) -> str:
+def _clean_text(value: object) -> str:
     text = "".join(map(str, value)) if isinstance(value, list) else value
-    return _NO_WORDS.sub("", text) if isinstance(text, str) else ""
+    return _NON_TEXT.sub("", text) if isinstance(text, str) else ""

@@ -14,7 +14,7 @@ from fractions import Fraction
 
 from pkn_protocol.caches import word_cache
 
-BUILT_IN = {
+BUILT_IN_FORMATS = {
     1: "0", 2: "0.00", 3: "#,##0", 4: "#,##0.00", 5: "#,##0;(#,##0)", 6: "#,##0;(#,##0)",
     7: "#,##0.00;(#,##0.00)", 8: "#,##0.00;(#,##0.00)", 9: "0%", 10: "0.00%", 11: "0.00E+00", 12: "# ?/?",
     13: "# ??/??", 14: "yyyy-mm-dd", 15: "d-mmm-yy", 16: "d-mmm", 17: "mmm-yy", 18: "h:mm AM/PM",
@@ -25,52 +25,54 @@ BUILT_IN = {
     **dict.fromkeys((*range(27, 32), *range(34, 37), *range(50, 59)), "yyyy-mm-dd"),
 }  # fmt: skip
 DAY_ZERO, DAY_ZERO_1904 = datetime(1899, 12, 30), datetime(1904, 1, 1)
-_CODE_CHARS = 255
+_MAX_CODE_CHARS = 255
 _TOKEN = re.compile(
     r'(?is)"[^"]*"?|[\\_*].|\[[^\]]*\]|general|am/pm|a/p|e[+-]|a{3,}|b[12]|b{2,}|y+|m+|d+|h+|s+|.'
 )
 _CONDITION = re.compile(r"\[(<=|>=|<>|<|>|=)\s*(-?\d+(?:\.\d+)?)\]")
-_COMPARE = {
+_COMPARISONS = {
     "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge, "=": operator.eq,
     "<>": operator.ne,
 }  # fmt: skip
-_TIME = re.compile(r"(?i)a{3,}|b{2,}|y+|m+|d+|h+|s+|\[(?:h+|m+|s+)\]")
-_PADDING = {"0": "0", "?": " ", "#": ""}
+_TIME_TOKEN = re.compile(r"(?i)a{3,}|b{2,}|y+|m+|d+|h+|s+|\[(?:h+|m+|s+)\]")
+_DIGIT_PADDING = {"0": "0", "?": " ", "#": ""}
 _MONTHS = "January February March April May June July August September October November December".split()  # noqa: SIM905
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
-_ASIAN = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
+_ERA_REPLACEMENTS = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
 """The year of an era or of another calendar is written as the common year."""
-_BUDDHIST_YEARS = 543
-_EXACT = Context(prec=700, rounding=ROUND_HALF_UP)
+_BUDDHIST_YEAR_OFFSET = 543
+_EXACT_CONTEXT = Context(prec=700, rounding=ROUND_HALF_UP)
 _Tokens = tuple[str, ...]
 
 
-def shown_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
+def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
     """Format a number. It is written plainly if the format cannot show it."""
     if code in ("", "General"):
-        return _general(value)
+        return _format_general(value)
     try:
-        tokens, has_sign = _section(value, _sections(code))
-        if _is_time(tokens):
-            return _moment(value if has_sign else abs(value), tokens, day_zero).strip()
-        text = " ".join(_number(Decimal(f"{abs(value):.15g}"), tokens).split())
+        tokens, has_sign = _choose_section(value, _split_sections(code))
+        if _is_time_format(tokens):
+            return _format_datetime(value if has_sign else abs(value), tokens, day_zero).strip()
+        text = " ".join(_format_numeric(Decimal(f"{abs(value):.15g}"), tokens).split())
         return f"-{text}" if has_sign and re.search("[1-9]", text) else text
     except (ArithmeticError, ValueError):
-        return _general(value)
+        return _format_general(value)
 
 
-def shown_text(text: str, code: str) -> str:
+def format_text(text: str, code: str) -> str:
     """Format a text. The fourth section of a format may add to it, or hide it."""
-    sections = _sections(code)
+    sections = _split_sections(code)
     if len(sections) < 4 and "@" not in sections[-1]:
         return text
-    return "".join(text if one == "@" or one.lower() == "general" else _literal(one) for one in sections[-1])
+    return "".join(
+        text if token == "@" or token.lower() == "general" else _literal_text(token) for token in sections[-1]
+    )
 
 
 @word_cache(maxsize=1024)
-def _sections(code: str) -> tuple[_Tokens, ...]:
+def _split_sections(code: str) -> tuple[_Tokens, ...]:
     sections: list[list[str]] = [[]]
-    for token in _TOKEN.findall(code[:_CODE_CHARS] or "General"):
+    for token in _TOKEN.findall(code[:_MAX_CODE_CHARS] or "General"):
         if token == ";":  # noqa: S105
             sections.append([])
         else:
@@ -79,30 +81,30 @@ def _sections(code: str) -> tuple[_Tokens, ...]:
 
 
 @word_cache(maxsize=1024)
-def _is_time(tokens: _Tokens) -> bool:
+def _is_time_format(tokens: _Tokens) -> bool:
     """Tell a time from a number with unquoted letters, such as `0.00 CHF`. Only seconds have decimals."""
-    code = "".join(one.strip("[]") if _TIME.fullmatch(one) else one[0] for one in tokens)
-    return any(map(_TIME.fullmatch, tokens)) and not re.search("[#0]", re.sub("(?i)s[.,]0+", "", code))
+    code = "".join(token.strip("[]") if _TIME_TOKEN.fullmatch(token) else token[0] for token in tokens)
+    return any(map(_TIME_TOKEN.fullmatch, tokens)) and not re.search("[#0]", re.sub("(?i)s[.,]0+", "", code))
 
 
-def _section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool]:
+def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool]:
     """Choose the section for a number, and tell whether a minus must stand before it."""
-    numeric = [one for one in sections[:3] if "@" not in one] or [("General",)]
-    conditions = [next(filter(None, map(_CONDITION.fullmatch, one[:3])), None) for one in numeric]
+    numeric = [section for section in sections[:3] if "@" not in section] or [("General",)]
+    conditions = [next(filter(None, map(_CONDITION.fullmatch, section[:3])), None) for section in numeric]
     if not any(conditions):
-        at = 1 if value < 0 else 2 if value == 0 else 0
-        return (numeric[at], False) if 0 < at < len(numeric) else (numeric[0], value < 0)
-    for at, (tokens, condition) in enumerate(zip(numeric, conditions, strict=True)):
+        index = 1 if value < 0 else 2 if value == 0 else 0
+        return (numeric[index], False) if 0 < index < len(numeric) else (numeric[0], value < 0)
+    for index, (tokens, condition) in enumerate(zip(numeric, conditions, strict=True)):
         has_sign = value < 0 and not {"-", "\\-", "(", "\\(", "[<0]"} & set(tokens)
         if condition is None:
-            if at != 1 or len(numeric) == 2 or value < 0:
+            if index != 1 or len(numeric) == 2 or value < 0:
                 return tokens, has_sign
-        elif _COMPARE[condition[1]](value, float(condition[2])):
+        elif _COMPARISONS[condition[1]](value, float(condition[2])):
             return tokens, has_sign
     raise ValueError("no section applies")
 
 
-def _general(value: float) -> str:
+def _format_general(value: float) -> str:
     # Excel rounds decimals to fit 11 characters. Long whole numbers are mostly ids, so they keep 15 digits.
     if 1e-4 <= abs(value) < 1e10:
         value = round(value, 10 - len(str(int(abs(value)))))
@@ -110,124 +112,149 @@ def _general(value: float) -> str:
     return f"{Decimal(text):f}" if 1e-9 <= abs(value) < 1 else text.upper()
 
 
-def _literal(token: str) -> str:
+def _literal_text(token: str) -> str:
     if token.startswith("[$"):
         return token[2:-1].partition("-")[0]
     return {'"': token.strip('"'), "\\": token[1:], "_": " ", "*": "", "[": ""}.get(token[0], token)
 
 
-def _number(value: Decimal, tokens: _Tokens) -> str:
-    places = [at for at, one in enumerate(tokens) if one in _PADDING]
-    if not places:
+def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
+    digit_indexes = [index for index, token in enumerate(tokens) if token in _DIGIT_PADDING]
+    if not digit_indexes:
         return "".join(
-            _general(float(value)) if one.lower() == "general" else _literal(one) for one in tokens
+            _format_general(float(value)) if token.lower() == "general" else _literal_text(token)
+            for token in tokens
         )
-    if "/" in tokens and tokens.index("/") - 1 in places:
-        return _fraction(value, tokens, tokens.index("/"))
+    if "/" in tokens and tokens.index("/") - 1 in digit_indexes:
+        return _format_fraction(value, tokens, tokens.index("/"))
     value *= 100 ** tokens.count("%")
-    mark = next((at for at, one in enumerate(tokens) if one.lower() in ("e+", "e-")), None)
-    if mark is None:
-        return _decimal(value, tokens)
-    before = tokens[:mark]
-    step = max(1, sum(one in _PADDING for one in (before[: before.index(".")] if "." in before else before)))
+    exponent_index = next(
+        (index for index, token in enumerate(tokens) if token.lower() in ("e+", "e-")), None
+    )
+    if exponent_index is None:
+        return _format_decimal(value, tokens)
+    mantissa = tokens[:exponent_index]
+    step = max(
+        1,
+        sum(
+            token in _DIGIT_PADDING
+            for token in (mantissa[: mantissa.index(".")] if "." in mantissa else mantissa)
+        ),
+    )
     power = value.adjusted() // step * step if value else 0
-    decimals = sum(one in _PADDING for one in before[before.index(".") :]) if "." in before else 0
-    if _EXACT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
+    decimals = (
+        sum(token in _DIGIT_PADDING for token in mantissa[mantissa.index(".") :]) if "." in mantissa else 0
+    )
+    if _EXACT_CONTEXT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
         power += step
-    sign = "-" if power < 0 else tokens[mark][1].strip("-")
-    return f"{_decimal(value.scaleb(-power), before)}E{sign}{_filled(str(abs(power)), tokens[mark + 1 :])}"
+    sign = "-" if power < 0 else tokens[exponent_index][1].strip("-")
+    return f"{_format_decimal(value.scaleb(-power), mantissa)}E{sign}{_fill_placeholders(str(abs(power)), tokens[exponent_index + 1 :])}"
 
 
-def _decimal(value: Decimal, tokens: _Tokens) -> str:
+def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
     point = tokens.index(".") if "." in tokens else len(tokens)
-    kept, is_grouped = [], False
-    for at, token in enumerate(tokens):
-        if token != "," or not at or tokens[at - 1] not in (*_PADDING, ","):  # noqa: S105
-            kept.append(token)
-        elif any(one in _PADDING for one in tokens[at:point]):
+    remaining, is_grouped = [], False
+    for index, token in enumerate(tokens):
+        if token != "," or not index or tokens[index - 1] not in (*_DIGIT_PADDING, ","):  # noqa: S105
+            remaining.append(token)
+        elif any(later_token in _DIGIT_PADDING for later_token in tokens[index:point]):
             is_grouped = True
         else:
             value /= 1000
-    point = kept.index(".") if "." in kept else len(kept)
-    before, after = tuple(kept[:point]), kept[point + 1 :]
-    rounded = _EXACT.quantize(value, Decimal(1).scaleb(-sum(one in _PADDING for one in after)))
-    whole, _, decimals = f"{rounded:f}".partition(".")
+    point = remaining.index(".") if "." in remaining else len(remaining)
+    integer_tokens, decimal_tokens = tuple(remaining[:point]), remaining[point + 1 :]
+    rounded = _EXACT_CONTEXT.quantize(
+        value, Decimal(1).scaleb(-sum(token in _DIGIT_PADDING for token in decimal_tokens))
+    )
+    integer_digits, _, decimals = f"{rounded:f}".partition(".")
     digits = iter(decimals.rstrip("0"))
-    rest = "".join(next(digits, _PADDING[one]) if one in _PADDING else _literal(one) for one in after)
+    rest = "".join(
+        next(digits, _DIGIT_PADDING[token]) if token in _DIGIT_PADDING else _literal_text(token)
+        for token in decimal_tokens
+    )
     return (
-        _filled(whole.lstrip("0"), before, is_grouped=is_grouped) + ("." if rest[:1].isdigit() else "") + rest
+        _fill_placeholders(integer_digits.lstrip("0"), integer_tokens, is_grouped=is_grouped)
+        + ("." if rest[:1].isdigit() else "")
+        + rest
     )
 
 
-def _filled(digits: str, tokens: _Tokens, *, is_grouped: bool = False) -> str:
+def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False) -> str:
     """Put digits into their places from the right. The first place takes all that remain."""
-    if not any(one in _PADDING for one in tokens):
+    if not any(token in _DIGIT_PADDING for token in tokens):
         tokens = (*tokens, "#")
-    first = next(at for at, one in enumerate(tokens) if one in _PADDING)
-    left, parts, count = list(digits), [], 0
-    for at in reversed(range(len(tokens))):
-        if tokens[at] not in _PADDING:
-            parts.append(_literal(tokens[at]))
+    first = next(index for index, token in enumerate(tokens) if token in _DIGIT_PADDING)
+    remaining, parts, count = list(digits), [], 0
+    for index in reversed(range(len(tokens))):
+        if tokens[index] not in _DIGIT_PADDING:
+            parts.append(_literal_text(tokens[index]))
             continue
-        for _ in range(max(1, len(left)) if at == first else 1):
-            digit = left.pop() if left else _PADDING[tokens[at]]
+        for _ in range(max(1, len(remaining)) if index == first else 1):
+            digit = remaining.pop() if remaining else _DIGIT_PADDING[tokens[index]]
             parts.append(f"{digit}," if is_grouped and count and not count % 3 and digit.strip() else digit)
             count += 1
     return "".join(reversed(parts))
 
 
-def _fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
+def _format_fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
     begin, end = slash, slash + 1
-    while begin and tokens[begin - 1] in _PADDING:
+    while begin and tokens[begin - 1] in _DIGIT_PADDING:
         begin -= 1
-    while end < len(tokens) and (tokens[end] in _PADDING or tokens[end].isdigit()):
+    while end < len(tokens) and (tokens[end] in _DIGIT_PADDING or tokens[end].isdigit()):
         end += 1
-    below = "".join(tokens[slash + 1 : end])
-    fixed = int(below) if below.isdigit() else 0
-    divisor = fixed or Fraction(value).limit_denominator(10 ** len(below) - 1).denominator
-    whole, above = 0, int(_EXACT.to_integral_value(value * divisor))
-    if any(one in _PADDING for one in tokens[:begin]):
-        whole, above = divmod(above, divisor)
-    text = _filled(str(whole) if whole or not above else "", tokens[:begin])
-    return text + (f"{above}/{divisor}" if above else "") + "".join(map(_literal, tokens[end:]))
+    divisor_code = "".join(tokens[slash + 1 : end])
+    fixed_divisor = int(divisor_code) if divisor_code.isdigit() else 0
+    divisor = fixed_divisor or Fraction(value).limit_denominator(10 ** len(divisor_code) - 1).denominator
+    whole, numerator = 0, int(_EXACT_CONTEXT.to_integral_value(value * divisor))
+    if any(token in _DIGIT_PADDING for token in tokens[:begin]):
+        whole, numerator = divmod(numerator, divisor)
+    text = _fill_placeholders(str(whole) if whole or not numerator else "", tokens[:begin])
+    return text + (f"{numerator}/{divisor}" if numerator else "") + "".join(map(_literal_text, tokens[end:]))
 
 
-def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
-    small = [_ASIAN.get(one.lower(), one.lower()) for one in tokens]
-    units = [(at, one.strip("[")[0]) for at, one in enumerate(small) if _TIME.fullmatch(one)]
-    minutes = {
-        at
-        for number, (at, unit) in enumerate(units)
+def _format_datetime(value: float, tokens: _Tokens, day_zero: datetime) -> str:
+    lowered = [_ERA_REPLACEMENTS.get(token.lower(), token.lower()) for token in tokens]
+    units = [
+        (index, token.strip("[")[0]) for index, token in enumerate(lowered) if _TIME_TOKEN.fullmatch(token)
+    ]
+    minute_indexes = {
+        index
+        for number, (index, unit) in enumerate(units)
         if unit == "m"
-        and len(small[at]) < 3
-        and ((number and units[number - 1][1] == "h") or "s" in [one for _, one in units[number + 1 :][:1]])
+        and len(lowered[index]) < 3
+        and (
+            (number and units[number - 1][1] == "h")
+            or "s" in [next_unit for _, next_unit in units[number + 1 :][:1]]
+        )
     }
-    is_span = any(small[at].startswith("[") for at, _ in units)
-    decimals = min(small.count("0"), 3)
+    is_duration = any(lowered[index].startswith("[") for index, _ in units)
+    decimals = min(lowered.count("0"), 3)
     seconds = round(abs(value) * 86400, decimals)
     # Excel counts a 29 February 1900.
-    days = (day_zero == DAY_ZERO and 0 < value < 60) + (value < 0 and not is_span) * 2 * value
+    days = (day_zero == DAY_ZERO and 0 < value < 60) + (value < 0 and not is_duration) * 2 * value
     moment = day_zero + timedelta(days=days, seconds=seconds)
-    has_halves = "am/pm" in small or "a/p" in small
+    has_am_pm = "am/pm" in lowered or "a/p" in lowered
     fraction = iter(f"{moment.microsecond:06}")
 
-    def part(at: int, token: str) -> str:
+    def format_token(index: int, token: str) -> str:
         if token in ("am/pm", "a/p"):
-            return tokens[at].split("/")[moment.hour >= 12]
+            return tokens[index].split("/")[moment.hour >= 12]
         if token == "0":  # noqa: S105
             return next(fraction, "0")
-        if not _TIME.fullmatch(token):
-            return "" if token == '""' else _literal(tokens[at])  # noqa: S105
+        if not _TIME_TOKEN.fullmatch(token):
+            return "" if token == '""' else _literal_text(tokens[index])  # noqa: S105
         unit, length = token.strip("[")[0], len(token.strip("[]"))
         if token.startswith("["):
             return str(int(seconds // {"h": 3600, "m": 60, "s": 1}[unit])).zfill(length)
         if unit in "yb":
-            return f"{moment.year + _BUDDHIST_YEARS * (unit == 'b'):04}"[0 if length > 2 else 2 :]
+            return f"{moment.year + _BUDDHIST_YEAR_OFFSET * (unit == 'b'):04}"[0 if length > 2 else 2 :]
         if unit in "mda" and length > 2:
             name = _MONTHS[moment.month - 1] if unit == "m" else _DAYS[moment.weekday()]
             return name[: {3: 3, 5: 1}.get(length)]
-        hour = (moment.hour - 1) % 12 + 1 if has_halves else moment.hour
-        month = moment.minute if at in minutes else moment.month
+        hour = (moment.hour - 1) % 12 + 1 if has_am_pm else moment.hour
+        month = moment.minute if index in minute_indexes else moment.month
         return str({"m": month, "d": moment.day, "h": hour, "s": moment.second}[unit]).zfill(min(length, 2))
 
-    return ("-" if is_span and value < 0 else "") + "".join(part(at, one) for at, one in enumerate(small))
+    return ("-" if is_duration and value < 0 else "") + "".join(
+        format_token(index, token) for index, token in enumerate(lowered)
+    )

@@ -7,20 +7,20 @@ from collections.abc import Mapping
 
 from pkn_protocol.values import value_class
 
-_ROMAN = tuple(
+_ROMAN_NUMERALS = tuple(
     zip(
         (1000, 900, 500, 400, 100, 90, 50, 40, 10, 9, 5, 4, 1),
         ("m", "cm", "d", "cd", "c", "xc", "l", "xl", "x", "ix", "v", "iv", "i"),
         strict=True,
     )
 )
-_PLACE = re.compile(r"%([1-9])")
+_LEVEL_PLACEHOLDER = re.compile(r"%([1-9])")
 _MAX_LETTERED_NUMBER = 4000
 """Larger numbers are written in digits, whatever their style."""
 
 
 @value_class
-class Level:
+class ListLevel:
     """Level of a list. `label` has `%1` for the number of the first level. `style` shows how one is
     written: 1, 01, a, A, i or I."""
 
@@ -31,33 +31,37 @@ class Level:
     has_only_digits: bool = False  # Word's "legal" numbering.
 
 
-class Count:
+class ListCounter:
     """The numbers that one list has reached."""
 
     def __init__(self) -> None:
-        self._reached: dict[int, int] = {}
+        self._number_by_depth: dict[int, int] = {}
 
-    def next(self, levels: Mapping[int, Level], depth: int, start: int | None = None) -> str:
+    def next_label(self, levels: Mapping[int, ListLevel], depth: int, start: int | None = None) -> str:
         """Count an entry, and return its label."""
         if (level := levels.get(depth)) is None:
             return ""
-        reached = self._reached
-        for other, one in levels.items():
-            if other > depth and one.restarts:
-                reached.pop(other, None)
-            elif other < depth:
-                reached.setdefault(other, one.start)
-        reached[depth] = reached.get(depth, level.start - 1) + 1 if start is None else start
+        numbers = self._number_by_depth
+        for other_depth, other_level in levels.items():
+            if other_depth > depth and other_level.restarts:
+                numbers.pop(other_depth, None)
+            elif other_depth < depth:
+                numbers.setdefault(other_depth, other_level.start)
+        numbers[depth] = numbers.get(depth, level.start - 1) + 1 if start is None else start
 
-        def number(place: re.Match[str]) -> str:
-            at = int(place[1]) - 1
-            style = "1" if level.has_only_digits or at not in levels else levels[at].style
-            return _spelled(reached.get(at, 1), style)
+        def fill_placeholder(placeholder: re.Match[str]) -> str:
+            placeholder_depth = int(placeholder[1]) - 1
+            style = (
+                "1"
+                if level.has_only_digits or placeholder_depth not in levels
+                else levels[placeholder_depth].style
+            )
+            return _format_list_number(numbers.get(placeholder_depth, 1), style)
 
-        return _PLACE.sub(number, level.label).strip()
+        return _LEVEL_PLACEHOLDER.sub(fill_placeholder, level.label).strip()
 
 
-def _spelled(number: int, style: str) -> str:
+def _format_list_number(number: int, style: str) -> str:
     if not style:
         return ""
     if style not in ("a", "A", "i", "I") or not 0 < number < _MAX_LETTERED_NUMBER:
@@ -66,7 +70,7 @@ def _spelled(number: int, style: str) -> str:
     if style in "aA":
         text = chr(ord("a") + (number - 1) % 26) * ((number + 25) // 26)
     else:
-        for value, letters in _ROMAN:
+        for value, letters in _ROMAN_NUMERALS:
             times, number = divmod(number, value)
             text += letters * times
     return text.upper() if style.isupper() else text

@@ -10,29 +10,36 @@ from typing import BinaryIO
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.media.documents.blocks import (
     BULLET,
-    COVERED,
+    COVERED_CELL_TAG,
     MAX_SPAN,
-    READING,
+    RUBY_TAG,
     Element,
-    cell,
-    element,
-    entry_mark,
-    paragraphs,
-    write,
+    add_cell,
+    append_text,
+    list_marker,
+    make_element,
+    paragraph_texts,
 )
-from pknd.formats.media.documents.covers import covered_in_open_document
-from pknd.formats.media.documents.extraction import Extraction, Unreadable
-from pknd.formats.media.documents.numbering import Count
-from pknd.formats.media.documents.open_styles import OUTLINE, OpenStyles, is_struck
-from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of, resolved
-from pknd.formats.media.documents.pictures import INCHES, amount, picture_name
+from pknd.formats.media.documents.covered_pictures import odf_covered_pictures
+from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
+from pknd.formats.media.documents.numbering import ListCounter
+from pknd.formats.media.documents.open_styles import OUTLINE_STYLE, OpenDocumentStyles, is_struck
+from pknd.formats.media.documents.package import (
+    Package,
+    get_attribute,
+    has_ancestor,
+    local_name,
+    parse_int,
+    resolve_part,
+)
+from pknd.formats.media.documents.pictures import UNIT_INCHES, make_picture_name, parse_measure
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import PICTURE_TYPES, Hidden
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.facts import PICTURE_TYPES, HiddenContent
+from pknd.formats.missing_text import ExtractionProblem
 
 _MANIFEST, _CONTENT = "META-INF/manifest.xml", "content.xml"
-_CHARACTERS = {"s": " ", "tab": "\t", "line-break": "\n"}
-_NO_TEXT = frozenset(
+_CHARACTER_BY_TAG = {"s": " ", "tab": "\t", "line-break": "\n"}
+_NON_TEXT_TAGS = frozenset(
     {
         "number",
         "title",
@@ -45,310 +52,362 @@ _NO_TEXT = frozenset(
         "index-source",
     }
 )
-_UNSEEN = ("tracked-changes", "covered-table-cell", "hidden-text")
+_HIDDEN_TAGS = ("tracked-changes", "covered-table-cell", "hidden-text")
 _CLIP = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
-_VALUES = ("value", "date-value", "time-value", "boolean-value", "string-value")
-_FLOATING = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
+_VALUE_ATTRIBUTES = ("value", "date-value", "time-value", "boolean-value", "string-value")
+_FLOATING_TAGS = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
 
 
-def read_open_document(file: BinaryIO, found: Extraction) -> None:
+def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     package = Package(file)
-    if _MANIFEST in package and list(package.elements(_MANIFEST, "encryption-data")):
-        raise Unreadable(Problem.ENCRYPTED)
-    package.describe("meta.xml", found, "creation-date", "date")
-    kind = next(package.chunks("mimetype"), b"") if "mimetype" in package else b""
-    styles = OpenStyles()
-    common = package.tree("styles.xml", found) if "styles.xml" in package else element("none")
-    styles.add(common)
-    blocks = _Blocks(styles, found)
-    if kind.endswith(b".spreadsheet"):
-        _read_sheets(package, styles, blocks, found)
+    if _MANIFEST in package and list(package.iter_elements(_MANIFEST, "encryption-data")):
+        raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
+    package.extract_metadata("meta.xml", extraction, "creation-date", "date")
+    media_type = next(package.read_chunks("mimetype"), b"") if "mimetype" in package else b""
+    styles = OpenDocumentStyles()
+    common_styles = (
+        package.parse_part("styles.xml", extraction) if "styles.xml" in package else make_element("none")
+    )
+    styles.add(common_styles)
+    converter = _BlockConverter(styles, extraction)
+    if media_type.endswith(b".spreadsheet"):
+        _read_sheets(package, styles, converter, extraction)
         return
     # The headers of slides are mostly those of the template.
-    margins = [blocks.of(one) for one in common.iter("{*}master-page")] if kind.endswith(b".text") else []
-    content = package.tree(_CONTENT, found)
+    margins = (
+        [converter.convert(master_page) for master_page in common_styles.iter("{*}master-page")]
+        if media_type.endswith(b".text")
+        else []
+    )
+    content = package.parse_part(_CONTENT, extraction)
     styles.add(content)
-    if not kind.endswith(b".presentation"):
-        found.covered = covered_in_open_document(content, styles.of)
-    blocks.is_at_top = True
-    found.show(blocks.of(body := next(content.iter("{*}body"), content)), blocks.pages)
-    if found.layout is not None:
-        found.expected = " ".join(blocks.all_text(body))
-    texts = [text for one in margins for text in paragraphs(one) if any(map(str.isalpha, text))]
-    if blocks.notes or texts:
-        for one in (element("hr"), *blocks.notes, *(element("p", text=one) for one in dict.fromkeys(texts))):
-            found.show(one)
+    if not media_type.endswith(b".presentation"):
+        extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
+    converter.is_at_top = True
+    extraction.add_block(
+        converter.convert(body := next(content.iter("{*}body"), content)), converter.page_starts
+    )
+    if extraction.layout is not None:
+        extraction.expected_text = " ".join(converter.visible_text(body))
+    texts = [text for margin in margins for text in paragraph_texts(margin) if any(map(str.isalpha, text))]
+    if converter.footnotes or texts:
+        for block in (
+            make_element("hr"),
+            *converter.footnotes,
+            *(make_element("p", text=text) for text in dict.fromkeys(texts)),
+        ):
+            extraction.add_block(block)
 
 
-class _Blocks:
-    """Converter of paragraphs, lists, tables and pictures. Footnotes gather in `notes`."""
+class _BlockConverter:
+    """Converter of paragraphs, lists, tables and pictures. Footnotes gather in `footnotes`."""
 
-    def __init__(self, styles: OpenStyles, found: Extraction) -> None:
-        self.notes: list[Element] = []
-        self.pages: list[int] = []
+    def __init__(self, styles: OpenDocumentStyles, extraction: Extraction) -> None:
+        self.footnotes: list[Element] = []
+        self.page_starts: list[int] = []
         self.is_at_top = False
         self._styles = styles
-        self._found = found
-        self._counts: dict[str, Count] = defaultdict(Count)
+        self._extraction = extraction
+        self._list_counters: dict[str, ListCounter] = defaultdict(ListCounter)
         """By the id of a list, and by the style of the last one."""
-        self._label = ""
+        self._pending_label = ""
 
-    def of(self, source: Element) -> Element:
-        root = element("div")
-        for one in source:
-            self._add(one, root)
+    def convert(self, source: Element) -> Element:
+        root = make_element("div")
+        for child in source:
+            self._add_element(child, root)
         return root
 
-    def all_text(self, source: Element, *, is_text: bool = False) -> Iterator[str]:
+    def visible_text(self, source: Element, *, is_text: bool = False) -> Iterator[str]:
         """Yield the text of all visible paragraphs, whatever elements they stand in."""
-        if (name := name_of(source)) in _NO_TEXT or name in _UNSEEN or self._is_hidden(source):
+        if (name := local_name(source)) in _NON_TEXT_TAGS or name in _HIDDEN_TAGS or self._is_hidden(source):
             return
-        if is_text := name in ("p", "h") or (is_text and name not in _FLOATING):
+        if is_text := name in ("p", "h") or (is_text and name not in _FLOATING_TAGS):
             yield from source.xpath("text()")
-        for one in source:
-            yield from self.all_text(one, is_text=is_text)
+        for child in source:
+            yield from self.visible_text(child, is_text=is_text)
 
-    def cell_text(self, source: Element, usual_style: str) -> str:
+    def cell_text(self, source: Element, default_style: str) -> str:
         """Read a cell of a sheet as its program shows it."""
-        style = self._styles.of(source, usual_style)
-        text = "\n".join(filter(None, paragraphs(self.of(source))))
-        stored = "" if text else next(filter(None, (attribute(source, one) for one in _VALUES)), "")
+        style = self._styles.properties_of(source, default_style)
+        text = "\n".join(filter(None, paragraph_texts(self.convert(source))))
+        raw_value = (
+            ""
+            if text
+            else next(filter(None, (get_attribute(source, name) for name in _VALUE_ATTRIBUTES)), "")
+        )
         if not len(source) and "data-style-name" not in style:
             # Some programs write only the value.
-            text = stored
+            text = raw_value
         if style.get("cell-protect") == "hidden-and-protected" and any(
-            attribute(one, "protected") == "true" for one in source.iterancestors("{*}table")
+            get_attribute(table, "protected") == "true" for table in source.iterancestors("{*}table")
         ):
-            text, stored = "", text or stored
-        if not text and stored.strip("0"):
-            self._found.hidden.add(Hidden.CELLS)
+            text, raw_value = "", text or raw_value
+        if not text and raw_value.strip("0"):
+            self._extraction.hidden.add(HiddenContent.CELLS)
         return f"~~{text}~~" if text and is_struck(style) and "~~" not in text else text
 
     def _is_hidden(self, source: Element) -> bool:
-        fields = source.iter("{*}hidden-paragraph") if name_of(source) in ("p", "h") else ()
-        if not self._styles.hides(source) and all(attribute(one, "is-hidden") != "true" for one in fields):
+        fields = source.iter("{*}hidden-paragraph") if local_name(source) in ("p", "h") else ()
+        if not self._styles.is_hidden(source) and all(
+            get_attribute(field, "is-hidden") != "true" for field in fields
+        ):
             return False
-        if name_of(source) == "page":
-            self._found.hidden.add(Hidden.SLIDES)
+        if local_name(source) == "page":
+            self._extraction.hidden.add(HiddenContent.SLIDES)
         elif "".join(source.itertext()).strip():
-            self._found.hidden.add(Hidden.TEXT)
+            self._extraction.hidden.add(HiddenContent.TEXT)
         return True
 
-    def _add(self, source: Element, into: Element) -> None:
-        name = name_of(source)
+    def _add_element(self, source: Element, parent: Element) -> None:
+        name = local_name(source)
         if name == "page":
-            self.pages.append(len(into))
-        if name in _NO_TEXT or self._is_hidden(source):
+            self.page_starts.append(len(parent))
+        if name in _NON_TEXT_TAGS or self._is_hidden(source):
             return
         match name:
             case "tracked-changes":
                 parts = source.iterfind(".//{*}deletion/*")
-                if any("".join(one.itertext()) for one in parts if name_of(one) != "change-info"):
-                    self._found.hidden.add(Hidden.DELETIONS)
+                if any("".join(part.itertext()) for part in parts if local_name(part) != "change-info"):
+                    self._extraction.hidden.add(HiddenContent.DELETIONS)
                 return
             case "p" | "h":
-                self._add_paragraph(source, into)
+                self._add_paragraph(source, parent)
                 return
             case "numbered-paragraph":
-                self._label = entry_mark(0, source.findtext("{*}number") or "")
+                self._pending_label = list_marker(0, source.findtext("{*}number") or "")
             case "list":
-                self._add_list(source, into, 0, "", None)
+                self._add_list(source, parent, 0, "", None)
                 return
             case "table-cell" | "covered-table-cell":
-                for _ in range(min(integer(attribute(source, "number-columns-repeated")), MAX_SPAN)):
+                for _ in range(min(parse_int(get_attribute(source, "number-columns-repeated")), MAX_SPAN)):
                     if name == "table-cell":
-                        tag = "th" if is_within(source, "{*}table-header-rows") else "td"
-                        cell(into, *_spans(source), tag).extend(self.of(source))
+                        tag = "th" if has_ancestor(source, "{*}table-header-rows") else "td"
+                        add_cell(parent, *_cell_spans(source), tag).extend(self.convert(source))
                     else:
-                        element(COVERED, into)
+                        make_element(COVERED_CELL_TAG, parent)
                 if name != "table-cell" and "".join(source.itertext()).strip():
-                    self._found.hidden.add(Hidden.CELLS)
+                    self._extraction.hidden.add(HiddenContent.CELLS)
                 return
             case "frame" if source.find("{*}table") is None:
-                self._add_picture(source, into)
-            case "page" if len(into):
-                element("hr", into)
+                self._add_picture(source, parent)
+            case "page" if len(parent):
+                make_element("hr", parent)
             case "notes" if not "".join(source.itertext()).strip():
                 return
             case "table" | "table-row" | "notes":
-                into = element({"table": "table", "table-row": "tr", "notes": "blockquote"}[name], into)
-        for one in source:
-            self._add(one, into)
+                parent = make_element(
+                    {"table": "table", "table-row": "tr", "notes": "blockquote"}[name], parent
+                )
+        for child in source:
+            self._add_element(child, parent)
 
-    def _add_picture(self, frame: Element, into: Element) -> None:
+    def _add_picture(self, frame: Element, parent: Element) -> None:
         """Add the picture, chart or formula of a frame. It may have copies in several formats."""
-        clip = _CLIP.match(self._styles.of(frame).get("clip", ""))
-        edges = [amount(clip[at]) if clip else 0 for at in (4, 1, 2, 3)]
+        clip = _CLIP.match(self._styles.properties_of(frame).get("clip", ""))
+        edges = [parse_measure(clip[index]) if clip else 0 for index in (4, 1, 2, 3)]
         hrefs = [
-            attribute(one, "href") for one in frame.iterchildren("{*}image", "{*}object", "{*}object-ole")
+            get_attribute(image, "href")
+            for image in frame.iterchildren("{*}image", "{*}object", "{*}object-ole")
         ]
-        if names := [picture_name(resolved("", href), edges, self._found, INCHES) for href in hrefs]:
+        if names := [
+            make_picture_name(resolve_part("", href), edges, self._extraction, UNIT_INCHES) for href in hrefs
+        ]:
             best = next((name for name in names if suffix_of(name) in PICTURE_TYPES), "")
-            element("img", element("p", into), src=best, alt=frame.findtext("{*}title") or "")
+            make_element("img", make_element("p", parent), src=best, alt=frame.findtext("{*}title") or "")
 
-    def _add_list(self, source: Element, into: Element, depth: int, style: str, count: Count | None) -> None:
-        style = attribute(source, "style-name") or style
+    def _add_list(
+        self, source: Element, parent: Element, depth: int, style: str, counter: ListCounter | None
+    ) -> None:
+        style = get_attribute(source, "style-name") or style
         if not style and (first := source.find("*/{*}p")) is not None:
-            style = self._styles.of(first).get("list-style-name", "")
-        if count is None:
-            goes_on = style if attribute(source, "continue-numbering") == "true" else ""
-            earlier = attribute(source, "continue-list") or goes_on
-            count = self._counts[style] = self._counts[earlier] if earlier else Count()
-            self._counts[attribute(source, "id") or style] = count
-        levels = self._styles.lists.get(style)
+            style = self._styles.properties_of(first).get("list-style-name", "")
+        if counter is None:
+            continued_style = style if get_attribute(source, "continue-numbering") == "true" else ""
+            earlier = get_attribute(source, "continue-list") or continued_style
+            counter = self._list_counters[style] = self._list_counters[earlier] if earlier else ListCounter()
+            self._list_counters[get_attribute(source, "id") or style] = counter
+        levels = self._styles.list_styles.get(style)
         for entry in source:
-            for at, one in enumerate(entry):
-                if name_of(one) == "list":
-                    self._add_list(one, into, depth + 1, style, count)
+            for index, child in enumerate(entry):
+                if local_name(child) == "list":
+                    self._add_list(child, parent, depth + 1, style, counter)
                     continue
-                is_first = at == 0 or (at == 1 and name_of(entry[0]) in ("soft-page-break", "number"))
-                if is_first and name_of(entry) == "list-item" and name_of(one) in ("p", "h"):
-                    if self._is_hidden(one):
+                is_first = index == 0 or (
+                    index == 1 and local_name(entry[0]) in ("soft-page-break", "number")
+                )
+                if is_first and local_name(entry) == "list-item" and local_name(child) in ("p", "h"):
+                    if self._is_hidden(child):
                         continue
-                    start = attribute(entry, "start-value")
-                    label = count.next(levels, depth, integer(start) if start else None) if levels else BULLET
-                    self._label = entry_mark(depth, label)
-                self._add(one, into)
+                    start = get_attribute(entry, "start-value")
+                    label = (
+                        counter.next_label(levels, depth, parse_int(start) if start else None)
+                        if levels
+                        else BULLET
+                    )
+                    self._pending_label = list_marker(depth, label)
+                self._add_element(child, parent)
 
-    def _add_paragraph(self, source: Element, into: Element) -> None:
-        style, label, self._label = self._styles.of(source), self._label, ""
-        is_title = "title" in style or attribute(source, "style-name") == "Title"
-        is_slide_title = any(attribute(one, "class") == "title" for one in source.iterancestors("{*}frame"))
+    def _add_paragraph(self, source: Element, parent: Element) -> None:
+        style, label, self._pending_label = self._styles.properties_of(source), self._pending_label, ""
+        is_title = "title" in style or get_attribute(source, "style-name") == "Title"
+        is_slide_title = any(
+            get_attribute(frame, "class") == "title" for frame in source.iterancestors("{*}frame")
+        )
         level = 1 if is_title else 2 if is_slide_title else 0
-        if name_of(source) == "h":
-            level = integer(attribute(source, "outline-level"))
+        if local_name(source) == "h":
+            level = parse_int(get_attribute(source, "outline-level"))
             if (
                 not label
-                and attribute(source, "is-list-header") != "true"
+                and get_attribute(source, "is-list-header") != "true"
                 and style.get("list-style-name") != ""
             ):
-                label = self._counts[OUTLINE].next(self._styles.lists.get(OUTLINE, {}), level - 1)
+                label = self._list_counters[OUTLINE_STYLE].next_label(
+                    self._styles.list_styles.get(OUTLINE_STYLE, {}), level - 1
+                )
                 label = label and f"{label} "
-        paragraph, floating = element(f"h{min(level, 6)}" if level else "p", into), element("div")
-        self._write(source, element("s", paragraph) if is_struck(style) else paragraph, floating)
+        paragraph, floating = make_element(f"h{min(level, 6)}" if level else "p", parent), make_element("div")
+        self._add_inline_content(
+            source, make_element("s", paragraph) if is_struck(style) else paragraph, floating
+        )
         if text := "".join(paragraph.itertext()).strip():
             if self.is_at_top and (is_title or is_slide_title):
-                self._found.offer_title(text)
+                self._extraction.offer_title(text)
             self.is_at_top = False
             paragraph.text = label + (paragraph.text or "")
-        into.extend(floating)
+        parent.extend(floating)
 
-    def _write(self, source: Element, into: Element, floating: Element) -> None:
-        write(into, (source.text or "").replace("\n", " "))
-        for one in source:
-            name = name_of(one)
-            if name in _CHARACTERS:
-                write(into, _CHARACTERS[name])
-            elif name == "hidden-text" and attribute(one, "is-hidden") != "false":
-                self._found.hidden.add(Hidden.TEXT)
-            elif name in _FLOATING:
-                self._add(one, floating)
+    def _add_inline_content(self, source: Element, parent: Element, floating: Element) -> None:
+        append_text(parent, (source.text or "").replace("\n", " "))
+        for child in source:
+            name = local_name(child)
+            if name in _CHARACTER_BY_TAG:
+                append_text(parent, _CHARACTER_BY_TAG[name])
+            elif name == "hidden-text" and get_attribute(child, "is-hidden") != "false":
+                self._extraction.hidden.add(HiddenContent.TEXT)
+            elif name in _FLOATING_TAGS:
+                self._add_element(child, floating)
             elif name == "ruby-text":
-                element(READING, into, f"({one.text})" if one.text else "")
+                make_element(RUBY_TAG, parent, f"({child.text})" if child.text else "")
             elif name == "note":
-                mark = f"[{one.findtext('{*}note-citation') or '*'}]"
-                element("sup", into, mark)
-                self.notes.append(note := self.of(one))
+                mark = f"[{child.findtext('{*}note-citation') or '*'}]"
+                make_element("sup", parent, mark)
+                self.footnotes.append(note := self.convert(child))
                 for first in note.iterfind("p[1]"):
                     first.text = f"{mark} {first.text or ''}"
             elif name in ("bookmark", "bookmark-start"):
-                element("a", into, id=attribute(one, "name"))
-            elif name not in _NO_TEXT - {"title", "date", "creator"} and not self._is_hidden(one):
-                self._write(one, self._marked(one, into), floating)
-            write(into, (one.tail or "").replace("\n", " "))
+                make_element("a", parent, id=get_attribute(child, "name"))
+            elif name not in _NON_TEXT_TAGS - {"title", "date", "creator"} and not self._is_hidden(child):
+                self._add_inline_content(child, self._add_inline_tags(child, parent), floating)
+            append_text(parent, (child.tail or "").replace("\n", " "))
 
-    def _marked(self, source: Element, into: Element) -> Element:
-        style = self._styles.of(source)
-        if name_of(source) == "a":
-            into = element("a", into, href=attribute(source, "href").removeprefix("../"))
-        marks = {
+    def _add_inline_tags(self, source: Element, parent: Element) -> Element:
+        style = self._styles.properties_of(source)
+        if local_name(source) == "a":
+            parent = make_element("a", parent, href=get_attribute(source, "href").removeprefix("../"))
+        inline_tags = {
             "s": is_struck(style),
             "strong": style.get("font-weight") == "bold",
             "em": style.get("font-style") == "italic",
             "sup": style.get("text-position", "").startswith("super"),
             "sub": style.get("text-position", "").startswith("sub"),
         }
-        for tag in (tag for tag, applies in marks.items() if applies):
-            into = element(tag, into)
-        return into
+        for tag in (tag for tag, applies in inline_tags.items() if applies):
+            parent = make_element(tag, parent)
+        return parent
 
 
-def _spans(source: Element) -> tuple[int, int]:
-    return integer(attribute(source, "number-columns-spanned")), integer(
-        attribute(source, "number-rows-spanned")
+def _cell_spans(source: Element) -> tuple[int, int]:
+    return parse_int(get_attribute(source, "number-columns-spanned")), parse_int(
+        get_attribute(source, "number-rows-spanned")
     )
 
 
-def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: Extraction) -> None:
+def _read_sheets(
+    package: Package, styles: OpenDocumentStyles, converter: _BlockConverter, extraction: Extraction
+) -> None:
     """Stream the sheets. Each cell holds its text as the program showed it."""
     sheet: Sheet | None = None
     row = 0
-    usual: list[str] = []  # The style of each column's cells.
-    remarks: list[Element] = []
+    column_styles: list[str] = []  # The style of each column's cells.
+    floating_blocks: list[Element] = []
     names = ("automatic-styles", "tracked-changes", "table-column", "table-row", "table")
     try:
-        for one in package.elements(_CONTENT, *names):
-            name = name_of(one)
-            table = one if name == "table" else next(one.iterancestors("{*}table"), None)
+        for node in package.iter_elements(_CONTENT, *names):
+            name = local_name(node)
+            table = node if name == "table" else next(node.iterancestors("{*}table"), None)
             if name == "automatic-styles":
-                styles.add(one)
+                styles.add(node)
             elif table is None:
-                found.hidden.update([Hidden.DELETIONS] if one.find(".//{*}p") is not None else [])
-            elif styles.hides(table):
-                found.hidden.add(Hidden.SHEETS)
-            elif is_within(table, "{*}table", "{*}dde-link"):
+                extraction.hidden.update(
+                    [HiddenContent.DELETIONS] if node.find(".//{*}p") is not None else []
+                )
+            elif styles.is_hidden(table):
+                extraction.hidden.add(HiddenContent.SHEETS)
+            elif has_ancestor(table, "{*}table", "{*}dde-link"):
                 continue
             elif name == "table":
-                ended, sheet = sheet, None
-                if ended is not None:
-                    ended.show()
-                for remark in (*remarks, *map(blocks.of, one.iterfind("{*}shapes"))):
-                    found.show(remark)
-                row, usual, remarks = 0, [], []
+                finished_sheet, sheet = sheet, None
+                if finished_sheet is not None:
+                    finished_sheet.add_to_extraction()
+                for floating_block in (*floating_blocks, *map(converter.convert, node.iterfind("{*}shapes"))):
+                    extraction.add_block(floating_block)
+                row, column_styles, floating_blocks = 0, [], []
             else:
-                sheet = sheet or Sheet(attribute(table, "name"), found)
-                is_hidden = attribute(one, "visibility") in ("collapse", "filter") or any(
-                    map(styles.hides, one.iterancestors("{*}table-row-group", "{*}table-column-group"))
+                sheet = sheet or Sheet(get_attribute(table, "name"), extraction)
+                is_hidden = get_attribute(node, "visibility") in ("collapse", "filter") or any(
+                    map(styles.is_hidden, node.iterancestors("{*}table-row-group", "{*}table-column-group"))
                 )
                 if name == "table-column":
-                    end = min(len(usual) + integer(attribute(one, "number-columns-repeated")), LAST_COLUMN)
-                    sheet.hidden_columns.update(range(len(usual), end) if is_hidden else ())
-                    usual += [attribute(one, "default-cell-style-name")] * (end - len(usual))
+                    end = min(
+                        len(column_styles) + parse_int(get_attribute(node, "number-columns-repeated")),
+                        LAST_COLUMN,
+                    )
+                    sheet.hidden_columns.update(range(len(column_styles), end) if is_hidden else ())
+                    column_styles += [get_attribute(node, "default-cell-style-name")] * (
+                        end - len(column_styles)
+                    )
                     continue
-                found.check_time()
-                rows = range(row, row := row + integer(attribute(one, "number-rows-repeated")))
+                extraction.check_deadline()
+                rows = range(row, row := row + parse_int(get_attribute(node, "number-rows-repeated")))
                 if is_hidden:
                     sheet.hidden_rows.add(rows.start)
-                elif any(map(len, one)) and sheet.passes_over(len(rows)):
+                elif any(map(len, node)) and sheet.skip_if_full(len(rows)):
                     continue
-                remarks += _put_row(sheet, one, rows[:1] if is_hidden else rows, usual, blocks)
+                floating_blocks += _put_row(
+                    sheet, node, rows[:1] if is_hidden else rows, column_styles, converter
+                )
     finally:
         if sheet is not None:
-            sheet.show()
+            sheet.add_to_extraction()
 
 
-def _put_row(sheet: Sheet, source: Element, rows: range, usual: list[str], blocks: _Blocks) -> list[Element]:
+def _put_row(
+    sheet: Sheet, source: Element, rows: range, column_styles: list[str], converter: _BlockConverter
+) -> list[Element]:
     """Note the cells of a row, which may repeat. Return the comments and drawings at its visible cells."""
-    column, remarks = 0, []
-    for one in source:
-        columns = range(column, column := column + integer(attribute(one, "number-columns-repeated")))
-        if (spans := _spans(one)) != (1, 1):
-            sheet.merged[rows.start, columns.start] = (
+    column, floating_blocks = 0, []
+    for table_cell in source:
+        columns = range(
+            column, column := column + parse_int(get_attribute(table_cell, "number-columns-repeated"))
+        )
+        if (spans := _cell_spans(table_cell)) != (1, 1):
+            sheet.merged_ranges[rows.start, columns.start] = (
                 rows.start + spans[1] - 1,
                 columns.start + spans[0] - 1,
             )
-        if not len(one) and not attribute(one, "value-type"):
+        if not len(table_cell) and not get_attribute(table_cell, "value-type"):
             continue
-        floating = element("div")
-        floating.extend([part for part in one if name_of(part) in _FLOATING])
-        if len(floating) and not sheet.hides(rows.start, columns.start):
-            remarks.append(blocks.of(floating))
-        style = attribute(source, "default-cell-style-name") or "".join(
-            usual[columns.start : columns.start + 1]
+        floating = make_element("div")
+        floating.extend([part for part in table_cell if local_name(part) in _FLOATING_TAGS])
+        if len(floating) and not sheet.is_hidden(rows.start, columns.start):
+            floating_blocks.append(converter.convert(floating))
+        style = get_attribute(source, "default-cell-style-name") or "".join(
+            column_styles[columns.start : columns.start + 1]
         )
-        if text := blocks.cell_text(one, style):
+        if text := converter.cell_text(table_cell, style):
             for row in rows:
-                for at in columns[:LAST_COLUMN]:
-                    sheet.put(row, at, text)
-    return remarks
+                for column_number in columns[:LAST_COLUMN]:
+                    sheet.set_cell(row, column_number, text)
+    return floating_blocks

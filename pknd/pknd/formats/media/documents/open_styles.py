@@ -3,88 +3,101 @@
 from __future__ import annotations
 
 from pknd.formats.media.documents.blocks import BULLET, Element
-from pknd.formats.media.documents.numbering import Level
-from pknd.formats.media.documents.package import attribute, integer, name_of
+from pknd.formats.media.documents.numbering import ListLevel
+from pknd.formats.media.documents.package import get_attribute, local_name, parse_int
 
-OUTLINE = "\0"
+OUTLINE_STYLE = "\0"
 """Name for the list style of headings."""
 _MAX_INHERITANCE_DEPTH = 20
-SHAPES = ("custom-shape", "rect", "ellipse", "circle", "polygon", "path")
-_FAMILIES = {
+SHAPE_TAGS = ("custom-shape", "rect", "ellipse", "circle", "polygon", "path")
+_FAMILY_BY_TAG = {
     "p": "paragraph",
     "h": "paragraph",
     "span": "text",
     "a": "text",
-    **dict.fromkeys(("frame", *SHAPES), "graphic"),
+    **dict.fromkeys(("frame", *SHAPE_TAGS), "graphic"),
     "page": "drawing-page",
 }
 
 
-class OpenStyles:
+class OpenDocumentStyles:
     """Styles by family and name. Later ones replace earlier ones."""
 
     def __init__(self) -> None:
-        self.lists: dict[str, dict[int, Level]] = {}
+        self.list_styles: dict[str, dict[int, ListLevel]] = {}
         self._hidden_layers: set[str] = set()
-        self._own: dict[tuple[str, str], dict[str, str]] = {}
-        self._whole: dict[tuple[str, str], dict[str, str]] = {}
+        self._declared: dict[tuple[str, str], dict[str, str]] = {}
+        self._resolved: dict[tuple[str, str], dict[str, str]] = {}
 
     def add(self, root: Element) -> None:
-        self._whole.clear()
+        self._resolved.clear()
         self._hidden_layers.update(
-            attribute(one, "name") for one in root.iter("{*}layer") if attribute(one, "display") == "none"
+            get_attribute(layer, "name")
+            for layer in root.iter("{*}layer")
+            if get_attribute(layer, "display") == "none"
         )
         for style in root.iter("{*}style"):
-            self._own[attribute(style, "family"), attribute(style, "name")] = {
-                key.rpartition("}")[2]: value for one in (style, *style) for key, value in one.items()
+            self._declared[get_attribute(style, "family"), get_attribute(style, "name")] = {
+                key.rpartition("}")[2]: value for node in (style, *style) for key, value in node.items()
             }
         for style in root.iter("{*}list-style", "{*}outline-style"):
-            name = OUTLINE if name_of(style) == "outline-style" else attribute(style, "name")
-            self.lists[name] = {integer(attribute(one, "level")) - 1: _level(one) for one in style}
+            name = OUTLINE_STYLE if local_name(style) == "outline-style" else get_attribute(style, "name")
+            self.list_styles[name] = {
+                parse_int(get_attribute(level, "level")) - 1: _parse_list_level(level) for level in style
+            }
 
-    def of(self, element: Element, name: str = "") -> dict[str, str]:
+    def properties_of(self, element: Element, name: str = "") -> dict[str, str]:
         """Gather the properties of an element's style. `name` names the style if the element does not."""
-        kind = name_of(element)
-        key = _FAMILIES.get(kind, kind), attribute(element, "style-name") or name
-        if kind == "frame" and key not in self._own:
+        kind = local_name(element)
+        key = _FAMILY_BY_TAG.get(kind, kind), get_attribute(element, "style-name") or name
+        if kind == "frame" and key not in self._declared:
             key = "presentation", key[1]
-        if key not in self._whole:
-            found: dict[str, str] = {}
+        if key not in self._resolved:
+            properties: dict[str, str] = {}
             name = key[1]
             for _ in range(_MAX_INHERITANCE_DEPTH):
-                own = self._own.get((key[0], name), {})
-                found = own | found
+                declared = self._declared.get((key[0], name), {})
+                properties = declared | properties
                 if name == "Title":
-                    found["title"] = name
-                if not (name := own.get("parent-style-name", "")):
+                    properties["title"] = name
+                if not (name := declared.get("parent-style-name", "")):
                     break
-            self._whole[key] = found
-        return self._whole[key]
+            self._resolved[key] = properties
+        return self._resolved[key]
 
-    def hides(self, element: Element) -> bool:
+    def is_hidden(self, element: Element) -> bool:
         """Tell whether an element or its style hides it. A condition counts as met, since pkn cannot tell."""
-        style = self.of(element)
+        style = self.properties_of(element)
         return (
-            attribute(element, "layer") in self._hidden_layers
-            or attribute(element, "display") in ("none", "false", "condition")
+            get_attribute(element, "layer") in self._hidden_layers
+            or get_attribute(element, "display") in ("none", "false", "condition")
             or style.get("display") in ("none", "false", "condition")
             or style.get("visibility") == "hidden"
-        ) and attribute(element, "is-hidden") != "false"
+        ) and get_attribute(element, "is-hidden") != "false"
 
 
 def is_struck(style: dict[str, str]) -> bool:
     return style.get("text-line-through-style", "none") != "none"
 
 
-def _level(level: Element) -> Level:
-    if name_of(level).endswith(("bullet", "image")):
-        return Level(BULLET)
-    depth = min(integer(attribute(level, "level")), 9)
-    first = max(1, depth - integer(attribute(level, "display-levels")) + 1)
-    numbers, style = ".".join(f"%{one}" for one in range(first, depth + 1)), attribute(level, "num-format")
-    label = attribute(level, "num-prefix") + (numbers if style else "") + attribute(level, "num-suffix")
+def _parse_list_level(level: Element) -> ListLevel:
+    if local_name(level).endswith(("bullet", "image")):
+        return ListLevel(BULLET)
+    depth = min(parse_int(get_attribute(level, "level")), 9)
+    first = max(1, depth - parse_int(get_attribute(level, "display-levels")) + 1)
+    numbers, style = (
+        ".".join(f"%{number}" for number in range(first, depth + 1)),
+        get_attribute(level, "num-format"),
+    )
+    label = (
+        get_attribute(level, "num-prefix") + (numbers if style else "") + get_attribute(level, "num-suffix")
+    )
     # LibreOffice keeps Word's free labels, with `%1%` for a number.
-    free = attribute(level, "num-list-format")
-    for one in range(1, 10):
-        free = free.replace(f"%{one}%", f"%{one}")
-    return Level(free if free and style else label, style, integer(attribute(level, "start-value")))
+    custom_label = get_attribute(level, "num-list-format")
+    for number in range(1, 10):
+        custom_label = custom_label.replace(f"%{number}%", f"%{number}")
+    return ListLevel(
+        custom_label if custom_label and style else label,
+        style,
+        parse_int(get_attribute(level, "start-value")),
+    )

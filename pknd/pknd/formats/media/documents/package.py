@@ -10,18 +10,18 @@ from zipfile import ZipFile
 
 from lxml import etree
 
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.media.documents.blocks import Element
-from pknd.formats.media.documents.extraction import Extraction, Unreadable
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
+from pknd.formats.missing_text import ExtractionProblem
 
-UNPACKED_BYTES = 256 * 1024 * 1024
+MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 """Of all parts that are read, together."""
-_TREE_BYTES = 32 * 1024 * 1024
+_MAX_TREE_BYTES = 32 * 1024 * 1024
 """Of a part that is parsed whole, which takes some eight times its size in memory."""
-_PARSING = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
-_STEP_BYTES = 64 * 1024
-_COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
+_PARSER_OPTIONS = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
+_CHUNK_BYTES = 64 * 1024
+_COMPOUND_FILE_MAGIC = b"\xd0\xcf\x11\xe0"
 """Office wraps a document with a password in its older container."""
 
 
@@ -29,89 +29,91 @@ class Package:
     """An open package. Part names ignore letter case, and element names their namespace."""
 
     def __init__(self, file: BinaryIO) -> None:
-        if file.read(len(_COMPOUND_FILE)) == _COMPOUND_FILE:
-            raise Unreadable(Problem.ENCRYPTED)
+        if file.read(len(_COMPOUND_FILE_MAGIC)) == _COMPOUND_FILE_MAGIC:
+            raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
         self._zip = ZipFile(file)
-        self._parts = {one.filename.replace("\\", "/").lower(): one for one in self._zip.infolist()}
-        self._left = UNPACKED_BYTES
+        self._parts = {info.filename.replace("\\", "/").lower(): info for info in self._zip.infolist()}
+        self._bytes_left = MAX_UNPACKED_BYTES
 
     def __contains__(self, part: str) -> bool:
         return part.lower() in self._parts
 
-    def names(self) -> list[str]:
-        return [one.filename.replace("\\", "/") for one in self._parts.values()]
+    def part_names(self) -> list[str]:
+        return [info.filename.replace("\\", "/") for info in self._parts.values()]
 
-    def numbered(self, prefix: str) -> list[str]:
+    def numbered_parts(self, prefix: str) -> list[str]:
         """List parts such as `slide1.xml` in order, for a package that does not list them itself."""
-        return sorted((one for one in self._parts if one.startswith(prefix)), key=lambda one: (len(one), one))
+        return sorted(
+            (name for name in self._parts if name.startswith(prefix)), key=lambda name: (len(name), name)
+        )
 
-    def chunks(self, part: str) -> Iterator[bytes]:
+    def read_chunks(self, part: str) -> Iterator[bytes]:
         entry = self._parts[part.lower()]
         if entry.flag_bits & 1:
-            raise Unreadable(Problem.ENCRYPTED)
+            raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
         with self._zip.open(entry) as file:
-            while data := file.read(_STEP_BYTES):
-                self._left -= len(data)
-                if self._left < 0:
-                    raise Unreadable(Problem.TOO_LARGE)
+            while data := file.read(_CHUNK_BYTES):
+                self._bytes_left -= len(data)
+                if self._bytes_left < 0:
+                    raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
                 yield data
 
-    def elements(self, part: str, *names: str) -> Iterator[Element]:
+    def iter_elements(self, part: str, *names: str) -> Iterator[Element]:
         """Yield elements as they end. Each is emptied afterwards, so a long part takes little memory."""
-        parser = etree.XMLPullParser(tag=[f"{{*}}{name}" for name in names], **_PARSING)
-        for data in self.chunks(part):
+        parser = etree.XMLPullParser(tag=[f"{{*}}{name}" for name in names], **_PARSER_OPTIONS)
+        for data in self.read_chunks(part):
             parser.feed(data)
             for _, element in parser.read_events():
                 yield element
                 element.clear(keep_tail=True)
         parser.close()
 
-    def tree(self, part: str, found: Extraction) -> Element:
+    def parse_part(self, part: str, extraction: Extraction) -> Element:
         """Parse a part. Of a large or damaged one the beginning is kept, and the problem noted."""
         data = bytearray()
-        for chunk in self.chunks(part):
+        for chunk in self.read_chunks(part):
             data += chunk
-            if len(data) > _TREE_BYTES:
-                found.problem = Problem.TOO_LARGE
+            if len(data) > _MAX_TREE_BYTES:
+                extraction.problem = ExtractionProblem.TOO_LARGE
                 break
         try:
-            return etree.fromstring(bytes(data), etree.XMLParser(**_PARSING))
+            return etree.fromstring(bytes(data), etree.XMLParser(**_PARSER_OPTIONS))
         except etree.XMLSyntaxError:
-            found.problem = found.problem or Problem.DAMAGED
-            return etree.fromstring(bytes(data), etree.XMLParser(recover=True, **_PARSING))
+            extraction.problem = extraction.problem or ExtractionProblem.DAMAGED
+            return etree.fromstring(bytes(data), etree.XMLParser(recover=True, **_PARSER_OPTIONS))
 
-    def describe(self, part: str, found: Extraction, *dates: str) -> None:
-        """Take title and date from a part with metadata. `dates` name elements, the best first."""
-        stated: dict[str, str] = {}
+    def extract_metadata(self, part: str, extraction: Extraction, *date_tags: str) -> None:
+        """Take title and date from a part with metadata. `date_tags` name elements, the best first."""
+        metadata: dict[str, str] = {}
         try:
-            for one in self.elements(part, "title", *dates):
-                stated.setdefault(name_of(one), one.text or "")
+            for element in self.iter_elements(part, "title", *date_tags):
+                metadata.setdefault(local_name(element), element.text or "")
         except (KeyError, etree.XMLSyntaxError):
             # The text is whole without this part, and the file name serves as the title.
             return
-        found.offer_title(stated.get("title", ""))
-        for name in dates:
-            found.offer_date(moment_of(stated.get(name, "")))
+        extraction.offer_title(metadata.get("title", ""))
+        for name in date_tags:
+            extraction.offer_date(parse_date(metadata.get(name, "")))
 
 
-def name_of(element: Element) -> str:
+def local_name(element: Element) -> str:
     return str(element.tag).rpartition("}")[2]
 
 
-def attribute(element: Element, name: str) -> str:
+def get_attribute(element: Element, name: str) -> str:
     """Return an attribute, rather one that has some namespace; empty if it is missing."""
-    found = (value for key, value in element.items() if key.endswith("}" + name))
-    return next(found, None) or element.get(name) or ""
+    namespaced = (value for key, value in element.items() if key.endswith("}" + name))
+    return next(namespaced, None) or element.get(name) or ""
 
 
-def integer(text: str | None, default: int = 1) -> int:
+def parse_int(text: str | None, default: int = 1) -> int:
     return int(text) if text and text.isdecimal() and len(text) < 10 else default
 
 
-def is_within(element: Element, *tags: str) -> bool:
+def has_ancestor(element: Element, *tags: str) -> bool:
     return next(element.iterancestors(*tags), None) is not None
 
 
-def resolved(part: str, target: str) -> str:
+def resolve_part(part: str, target: str) -> str:
     """Name the part that a reference in another part means."""
     return posixpath.normpath(posixpath.join(posixpath.dirname(part), unquote(target))).lstrip("/")

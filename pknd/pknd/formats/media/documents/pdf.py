@@ -9,37 +9,37 @@ from typing import BinaryIO
 
 from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type: ignore[import-untyped]
 
-from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.media.documents.extraction import Extraction, Unreadable
-from pknd.formats.missing_text import Problem
+from pknd.formats.capture.fields.dates import parse_date
+from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
+from pknd.formats.missing_text import ExtractionProblem
 
-_DAY = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
-FEW_CHARS = 600
+_PDF_DATE = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
+MAX_SCAN_CHARS = 600
 """A scan with more has been recognised by its maker."""
-_STAMP_CHARS = 80
-_MARGIN = 0.12
+_MAX_STAMP_CHARS = 80
+_MARGIN_FRACTION = 0.12
 """The share of a page at each edge in which archives and scanners put their stamps."""
 
 
-def read_pdf(file: BinaryIO, found: Extraction) -> None:
-    with closing(opened(file)) as document:
-        found.pages = len(document)
-        found.offer_title(_stated(document, "Title"))
-        if day := _DAY.match(_stated(document, "CreationDate")):
-            found.offer_date(moment_of("-".join(day.groups())))
+def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
+    with closing(open_pdf(file)) as document:
+        extraction.page_count = len(document)
+        extraction.offer_title(_metadata_value(document, "Title"))
+        if day := _PDF_DATE.match(_metadata_value(document, "CreationDate")):
+            extraction.offer_date(parse_date("-".join(day.groups())))
         has_scans = False
         for number in range(len(document)):
-            found.begin_page()
+            extraction.begin_page()
             try:
                 with closing(document[number]) as page, closing(page.get_textpage()) as text:
-                    # PDFium joins a word that a line break divides, and `add` removes its mark.
-                    found.add(words := text.get_text_range())
-                    is_cover = number == 0 and len(document) > 1 and words.strip()
-                    has_scans = has_scans or (not is_cover and is_scanned(page, words))
+                    # PDFium joins a word that a line break divides, and `add_text` removes its mark.
+                    extraction.add_text(page_text := text.get_text_range())
+                    is_cover = number == 0 and len(document) > 1 and page_text.strip()
+                    has_scans = has_scans or (not is_cover and is_scanned(page, page_text))
             except PdfiumError:
-                found.problem = Problem.DAMAGED
-    if found.problem is None and (has_scans or not found.lines):
-        found.problem = Problem.SCANNED_PAGES if found.lines else Problem.SCAN
+                extraction.problem = ExtractionProblem.DAMAGED
+    if extraction.problem is None and (has_scans or not extraction.lines):
+        extraction.problem = ExtractionProblem.SCANNED_PAGES if extraction.lines else ExtractionProblem.SCAN
 
 
 def is_scanned(page: PdfPage, text: str) -> bool:
@@ -47,40 +47,48 @@ def is_scanned(page: PdfPage, text: str) -> bool:
 
     A slide with a background has as little text, but is wider than high.
     """
-    if len(text) > FEW_CHARS:
+    if len(text) > MAX_SCAN_CHARS:
         return False
     (width, height), (left, bottom, right, top) = page.get_size(), page.get_bbox()
-    across, down = _MARGIN * (right - left), _MARGIN * (top - bottom)
-    with closing(page.get_textpage()) as typed:
-        inner = typed.get_text_bounded(left + across, bottom + down, right - across, top - down)
-    return len("".join(inner.split())) <= (0 if width > height else _STAMP_CHARS) and is_pictured(page)
+    margin_x, margin_y = _MARGIN_FRACTION * (right - left), _MARGIN_FRACTION * (top - bottom)
+    with closing(page.get_textpage()) as text_page:
+        inner_text = text_page.get_text_bounded(
+            left + margin_x, bottom + margin_y, right - margin_x, top - margin_y
+        )
+    return len("".join(inner_text.split())) <= (
+        0 if width > height else _MAX_STAMP_CHARS
+    ) and is_mostly_pictures(page)
 
 
-def is_pictured(page: PdfPage) -> bool:
-    return bool(sum(map(_area, page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))) >= math.prod(page.get_size()) / 2)
+def is_mostly_pictures(page: PdfPage) -> bool:
+    return bool(
+        sum(map(_picture_area, page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))) >= math.prod(page.get_size()) / 2
+    )
 
 
-def _area(picture: PdfObject) -> float:
+def _picture_area(picture: PdfObject) -> float:
     """Measure a picture on its page. Each form around it may scale it."""
     matrix, form = picture.get_matrix(), picture.container
     scale = abs(float(matrix.a * matrix.d - matrix.b * matrix.c))
-    return scale if form is None else scale * _area(form)
+    return scale if form is None else scale * _picture_area(form)
 
 
-def page_count(file: BinaryIO) -> int:
-    with closing(opened(file)) as document:
+def count_pages(file: BinaryIO) -> int:
+    with closing(open_pdf(file)) as document:
         return len(document)
 
 
-def opened(file: BinaryIO) -> PdfDocument:
+def open_pdf(file: BinaryIO) -> PdfDocument:
     try:
         return PdfDocument(file)
     except PdfiumError as error:
         is_locked = error.err_code in (raw.FPDF_ERR_PASSWORD, raw.FPDF_ERR_SECURITY)
-        raise Unreadable(Problem.ENCRYPTED if is_locked else Problem.DAMAGED) from error
+        raise UnreadableDocument(
+            ExtractionProblem.ENCRYPTED if is_locked else ExtractionProblem.DAMAGED
+        ) from error
 
 
-def _stated(document: PdfDocument, key: str) -> str:
+def _metadata_value(document: PdfDocument, key: str) -> str:
     try:
         return str(document.get_metadata_value(key))
     except UnicodeDecodeError:

@@ -14,41 +14,43 @@ from PIL import Image, ImageOps
 
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.facts import Hidden
+from pknd.formats.media.facts import HiddenContent
 
-SHARES, INCHES = "shares", "inches"
-_REDRAWN_AS = {
+UNIT_FRACTIONS, UNIT_INCHES = "shares", "inches"
+_OUTPUT_SUFFIXES = {
     **dict.fromkeys((".jpg", ".jpeg", ".jpe", ".jfif"), ".jpg"),
     **dict.fromkeys((".png", ".gif", ".webp", ".bmp", ".dib", ".tif", ".tiff", ".tmp"), ".png"),
 }
-_NOT_FOR_BROWSERS = (".jpe", ".jfif", ".dib", ".tif", ".tiff", ".tmp")
+_NON_BROWSER_SUFFIXES = (".jpe", ".jfif", ".dib", ".tif", ".tiff", ".tmp")
 """Word stores its screenshots as `.tmp`."""
-_AMOUNT = re.compile(r"(-?\d{0,12}\.?\d{1,20})(%|[a-z]*)")
-_DIVISORS = {"%": 100, "f": 65536, "in": 1, "cm": 2.54, "mm": 25.4, "pt": 72, "pc": 6, "px": 96}
-_USUAL_DPI = 96
-_QUALITY = 92
+_MEASURE = re.compile(r"(-?\d{0,12}\.?\d{1,20})(%|[a-z]*)")
+_UNIT_DIVISORS = {"%": 100, "f": 65536, "in": 1, "cm": 2.54, "mm": 25.4, "pt": 72, "pc": 6, "px": 96}
+_DEFAULT_DPI = 96
+_JPEG_QUALITY = 92
 
 
-def amount(text: str, whole: int = 1) -> float:
-    """Read a share, or a length in inches. A number without a unit counts parts of `whole`."""
-    found = _AMOUNT.fullmatch(text.strip())
-    return float(found[1]) / _DIVISORS.get(found[2], whole) if found else 0
+def parse_measure(text: str, default_divisor: int = 1) -> float:
+    """Read a share, or a length in inches. A number without a unit counts parts of `default_divisor`."""
+    match = _MEASURE.fullmatch(text.strip())
+    return float(match[1]) / _UNIT_DIVISORS.get(match[2], default_divisor) if match else 0
 
 
-def picture_name(part: str, edges: Iterable[float], found: Extraction, unit: str = SHARES) -> str:
+def make_picture_name(
+    part: str, edges: Iterable[float], extraction: Extraction, unit: str = UNIT_FRACTIONS
+) -> str:
     """Name a picture without its left, top, right and bottom `edges`; empty if pkn cannot crop it."""
     # A negative edge is a margin.
-    cut, suffix = [max(edge, 0) for edge in edges], suffix_of(part)
-    if part and any(cut):
-        found.hidden.add(Hidden.CROPS)
-    elif suffix not in _NOT_FOR_BROWSERS:
+    crop, suffix = [max(edge, 0) for edge in edges], suffix_of(part)
+    if part and any(crop):
+        extraction.hidden.add(HiddenContent.CROPS)
+    elif suffix not in _NON_BROWSER_SUFFIXES:
         return part
-    if suffix not in _REDRAWN_AS:
+    if suffix not in _OUTPUT_SUFFIXES:
         return ""
-    return f"/{unit} {' '.join(map(str, cut))}/{part}/redrawn{_REDRAWN_AS[suffix]}"
+    return f"/{unit} {' '.join(map(str, crop))}/{part}/redrawn{_OUTPUT_SUFFIXES[suffix]}"
 
 
-def named_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
+def load_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
     """Make the picture that a layout names."""
     if not name.startswith("/"):
         return read_part(name)
@@ -56,11 +58,11 @@ def named_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
     unit, *edges = crop.split()
     picture: Image.Image = Image.open(io.BytesIO(read_part(part)))
     scale: tuple[float, ...] = picture.size
-    if unit == INCHES:
+    if unit == UNIT_INCHES:
         # LibreOffice crops a photo as it stands upright, and Word as it is stored.
         picture = ImageOps.exif_transpose(picture)
-        scale = tuple(dpi if dpi > 1 else _USUAL_DPI for dpi in picture.info.get("dpi", (0, 0)))
-    left, top, right, bottom = (round(float(edge) * scale[at % 2]) for at, edge in enumerate(edges))
+        scale = tuple(dpi if dpi > 1 else _DEFAULT_DPI for dpi in picture.info.get("dpi", (0, 0)))
+    left, top, right, bottom = (round(float(edge) * scale[index % 2]) for index, edge in enumerate(edges))
     picture = ImageOps.exif_transpose(
         picture.crop((left, top, picture.width - right, picture.height - bottom))
     )
@@ -69,5 +71,5 @@ def named_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
         picture = picture.convert("RGB")
     # The metadata may hold a preview of the whole picture.
     picture.info = {key: value for key, value in picture.info.items() if key == "transparency"}
-    picture.save(written := io.BytesIO(), "JPEG" if is_photo else "PNG", quality=_QUALITY)
-    return written.getvalue()
+    picture.save(output := io.BytesIO(), "JPEG" if is_photo else "PNG", quality=_JPEG_QUALITY)
+    return output.getvalue()

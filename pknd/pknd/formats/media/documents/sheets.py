@@ -6,102 +6,112 @@ import re
 from bisect import bisect_left
 from itertools import product
 
-from pknd.formats.media.documents.blocks import Element, cell, element, row_text, write
-from pknd.formats.media.documents.extraction import TEXT_CHARS, Extraction, Unreadable
-from pknd.formats.media.facts import Hidden
-from pknd.formats.missing_text import Problem
+from pknd.formats.media.documents.blocks import Element, add_cell, append_text, make_element, row_text
+from pknd.formats.media.documents.extraction import MAX_TEXT_CHARS, Extraction, UnreadableDocument
+from pknd.formats.media.facts import HiddenContent
+from pknd.formats.missing_text import ExtractionProblem
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Limits of the table that is shown. A browser takes seconds for a larger one."""
 LAST_COLUMN = 16_384
-_STRUCK = re.compile("~~([^~]+)~~")
+_STRUCK_TEXT = re.compile("~~([^~]+)~~")
 
 
 class Sheet:
     """Collector of the cells of one sheet. Rows and columns without any text are left out."""
 
-    def __init__(self, name: str, found: Extraction) -> None:
+    def __init__(self, name: str, extraction: Extraction) -> None:
         self.hidden_columns: set[int] = set()
         self.hidden_rows: set[int] = set()
-        self.merged: dict[tuple[int, int], tuple[int, int]] = {}
+        self.merged_ranges: dict[tuple[int, int], tuple[int, int]] = {}
         """The last row and column of merged cells, by their first."""
         self._name = name
-        self._found = found
+        self._extraction = extraction
         self._rows: dict[int, dict[int, str]] = {}
-        self._chars = self._passed = 0
+        self._char_count = self._skipped_rows = 0
 
-    def passes_over(self, rows: int = 1) -> bool:
+    def skip_if_full(self, rows: int = 1) -> bool:
         """Tell whether rows with text are only counted, since the table that is wanted is full."""
-        is_full = self._found.layout is not None and len(self._rows) >= MAX_ROWS
-        self._passed += rows * is_full
+        is_full = self._extraction.layout is not None and len(self._rows) >= MAX_ROWS
+        self._skipped_rows += rows * is_full
         return is_full
 
-    def hides(self, row: int, column: int) -> bool:
+    def is_hidden(self, row: int, column: int) -> bool:
         """Tell whether something at a place is hidden, and note that."""
         if row in self.hidden_rows or column in self.hidden_columns:
-            self._found.hidden.add(Hidden.ROWS if row in self.hidden_rows else Hidden.COLUMNS)
+            self._extraction.hidden.add(
+                HiddenContent.ROWS if row in self.hidden_rows else HiddenContent.COLUMNS
+            )
             return True
         return False
 
-    def put(self, row: int, column: int, text: str) -> None:
-        """Note a cell as its program shows it. Raises Unreadable at a limit."""
-        if (text := text.strip()) and not self.hides(row, column):
+    def set_cell(self, row: int, column: int, text: str) -> None:
+        """Note a cell as its program shows it. Raises UnreadableDocument at a limit."""
+        if (text := text.strip()) and not self.is_hidden(row, column):
             self._rows.setdefault(row, {})[column] = text
-            self._chars += len(text) + 3
-            if self._chars > TEXT_CHARS:
-                raise Unreadable(Problem.TOO_LARGE)
+            self._char_count += len(text) + 3
+            if self._char_count > MAX_TEXT_CHARS:
+                raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
 
-    def show(self) -> None:
+    def add_to_extraction(self) -> None:
         """Add the sheet to the findings."""
-        rows, columns = sorted(self._rows), sorted({one for row in self._rows.values() for one in row})
-        self._found.show(element("h2", text=self._name))
-        spans = self._spans(rows, columns)
-        if self._found.layout is not None and rows:
-            self._found.layout.extend(self._table(rows, columns, spans))
+        rows, columns = sorted(self._rows), sorted({column for row in self._rows.values() for column in row})
+        self._extraction.add_block(make_element("h2", text=self._name))
+        spans = self._resolve_merges(rows, columns)
+        if self._extraction.layout is not None and rows:
+            self._extraction.layout.extend(self._build_table(rows, columns, spans))
         for row in rows:
             cells = self._rows[row]
-            self._found.add(
-                row_text([" ".join(cells.get(one, "").split()) for one in columns]), is_timed=False
+            self._extraction.add_text(
+                row_text([" ".join(cells.get(column, "").split()) for column in columns]),
+                checks_deadline=False,
             )
 
-    def _spans(self, rows: list[int], columns: list[int]) -> dict[tuple[int, int], tuple[int, int]]:
+    def _resolve_merges(self, rows: list[int], columns: list[int]) -> dict[tuple[int, int], tuple[int, int]]:
         """Count the columns and rows that merged cells span. Covered cells get none, and lose their text."""
         spans: dict[tuple[int, int], tuple[int, int]] = {}
-        for (top, left), (bottom, right) in self.merged.items():
-            down = rows[bisect_left(rows, top) : bisect_left(rows, bottom + 1)]
-            across = columns[bisect_left(columns, left) : bisect_left(columns, right + 1)]
-            for row, column in product(down, across):
+        for (top, left), (bottom, right) in self.merged_ranges.items():
+            row_numbers = rows[bisect_left(rows, top) : bisect_left(rows, bottom + 1)]
+            column_numbers = columns[bisect_left(columns, left) : bisect_left(columns, right + 1)]
+            for row, column in product(row_numbers, column_numbers):
                 spans[row, column] = (0, 0)
                 if (row, column) != (top, left) and self._rows[row].pop(column, ""):
-                    self._found.hidden.add(Hidden.CELLS)
-            if down and across:
-                spans[down[0], across[0]] = (len(across), len(down))
+                    self._extraction.hidden.add(HiddenContent.CELLS)
+            if row_numbers and column_numbers:
+                spans[row_numbers[0], column_numbers[0]] = (len(column_numbers), len(row_numbers))
         return spans
 
-    def _table(
+    def _build_table(
         self, rows: list[int], columns: list[int], spans: dict[tuple[int, int], tuple[int, int]]
     ) -> list[Element]:
-        across = columns[:MAX_COLUMNS]
-        down = rows[: min(MAX_ROWS, MAX_CELLS // len(across))]
-        table, first = element("table"), self._rows[down[0]]
-        has_head = len(down) > 1 and all(first.get(one, "")[:1].isalpha() for one in across[1:] or across)
-        for row in down:
-            line = element("tr", table)
-            for column in across:
+        column_numbers = columns[:MAX_COLUMNS]
+        row_numbers = rows[: min(MAX_ROWS, MAX_CELLS // len(column_numbers))]
+        table, first_row = make_element("table"), self._rows[row_numbers[0]]
+        has_head = len(row_numbers) > 1 and all(
+            first_row.get(column, "")[:1].isalpha() for column in column_numbers[1:] or column_numbers
+        )
+        for row in row_numbers:
+            table_row = make_element("tr", table)
+            for column in column_numbers:
                 width, height = spans.get((row, column), (1, 1))
                 if width:
-                    tag = "th" if has_head and row == down[0] else "td"
-                    _fill(cell(line, width, height, tag), self._rows[row].get(column, ""))
-        parts = [(len(down), len(rows) + self._passed, "rows"), (len(across), len(columns), "columns")]
-        cut = " and ".join(f"{shown:,} of {total:,} {unit}" for shown, total, unit in parts if shown < total)
-        if not cut:
+                    tag = "th" if has_head and row == row_numbers[0] else "td"
+                    _write_cell_text(add_cell(table_row, width, height, tag), self._rows[row].get(column, ""))
+        parts = [
+            (len(row_numbers), len(rows) + self._skipped_rows, "rows"),
+            (len(column_numbers), len(columns), "columns"),
+        ]
+        truncation = " and ".join(
+            f"{count:,} of {total:,} {unit}" for count, total, unit in parts if count < total
+        )
+        if not truncation:
             return [table]
-        note = element("p")
-        element("em", note, f"The table shows the first {cut}. Save the file to see all.")
+        note = make_element("p")
+        make_element("em", note, f"The table shows the first {truncation}. Save the file to see all.")
         return [note, table]
 
 
-def _fill(into: Element, text: str) -> None:
+def _write_cell_text(table_cell: Element, text: str) -> None:
     """Write a cell's text, which has struck-out parts between two pairs of tildes."""
-    for number, part in enumerate(_STRUCK.split(text)):
-        write(element("s", into) if number % 2 else into, part)
+    for number, part in enumerate(_STRUCK_TEXT.split(text)):
+        append_text(make_element("s", table_cell) if number % 2 else table_cell, part)

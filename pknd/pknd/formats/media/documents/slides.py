@@ -4,84 +4,105 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pknd.formats.media.documents.blocks import BULLET, Element, element, entry_mark, paragraphs
+from pknd.formats.media.documents.blocks import BULLET, Element, list_marker, make_element, paragraph_texts
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.documents.formulas import linear
-from pknd.formats.media.documents.numbering import Count, Level
-from pknd.formats.media.documents.office import Blocks, opened, parts_beside, references, related, text_of
-from pknd.formats.media.documents.package import attribute, integer
-from pknd.formats.media.facts import Hidden
+from pknd.formats.media.documents.formulas import formula_to_text
+from pknd.formats.media.documents.numbering import ListCounter, ListLevel
+from pknd.formats.media.documents.office import (
+    BlockConverter,
+    auxiliary_parts,
+    join_runs,
+    open_package,
+    referenced_ids,
+    related_parts,
+)
+from pknd.formats.media.documents.package import get_attribute, parse_int
+from pknd.formats.media.facts import HiddenContent
 
-_BESIDE = ("diagramData", "chart", "comments")
-_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
-_LABELS = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
+_AUXILIARY_KINDS = ("diagramData", "chart", "comments")
+_NUMBER_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
+_LABEL_TEMPLATES = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
 
 
-def read_pptx(file: BinaryIO, found: Extraction) -> None:
-    package, main = opened(file, found, "ppt/presentation.xml")
-    slides = related(package, main, "slide")
-    order = [attribute(one, "id") for one in package.elements(main, "sldId")] if slides else []
-    parts = [slides[key] for key in order if key in slides] or package.numbered("ppt/slides/slide")
+def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
+    package, main = open_package(file, extraction, "ppt/presentation.xml")
+    slides = related_parts(package, main, "slide")
+    order = (
+        [get_attribute(slide_id, "id") for slide_id in package.iter_elements(main, "sldId")] if slides else []
+    )
+    parts = [slides[key] for key in order if key in slides] or package.numbered_parts("ppt/slides/slide")
     for part in parts:
-        found.check_time()
-        found.begin_page()
-        slide = package.tree(part, found)
+        extraction.check_deadline()
+        extraction.begin_page()
+        slide = package.parse_part(part, extraction)
         if slide.get("show") in ("0", "false"):
-            found.hidden.add(Hidden.SLIDES)
+            extraction.hidden.add(HiddenContent.SLIDES)
             continue
         for formula in list(slide.iter("{*}oMath")):
-            formula[:] = [element("t", text=linear(formula))]
-        referred = references(slide)
-        blocks = Blocks(package, part, found, _Paragraphs().begin).of(slide)
-        if found.lines:
-            found.show(element("hr"))
+            formula[:] = [make_element("t", text=formula_to_text(formula))]
+        original_ids = referenced_ids(slide)
+        blocks = BlockConverter(package, part, extraction, _ParagraphStyler().on_paragraph).convert(slide)
+        if extraction.lines:
+            extraction.add_block(make_element("hr"))
         else:
-            found.offer_title(" ".join(text for one in blocks.iter("h2") for text in paragraphs(one)))
-        found.show(blocks)
-        for other in parts_beside(package, part, referred - references(slide), *_BESIDE):
-            found.show(Blocks(package, other, found).of(package.tree(other, found)))
-        for notes in related(package, part, "notesSlide").values():
-            tree = package.tree(notes, found)
-            for shape in [one for one in tree.iter("{*}sp") if _role(one) in ("sldNum", "dt")]:
+            extraction.offer_title(
+                " ".join(text for heading in blocks.iter("h2") for text in paragraph_texts(heading))
+            )
+        extraction.add_block(blocks)
+        for other in auxiliary_parts(package, part, original_ids - referenced_ids(slide), *_AUXILIARY_KINDS):
+            extraction.add_block(
+                BlockConverter(package, other, extraction).convert(package.parse_part(other, extraction))
+            )
+        for notes in related_parts(package, part, "notesSlide").values():
+            tree = package.parse_part(notes, extraction)
+            for shape in [
+                candidate
+                for candidate in tree.iter("{*}sp")
+                if _placeholder_type(candidate) in ("sldNum", "dt")
+            ]:
                 shape.clear()
-            quote = Blocks(package, notes, found).of(tree)
+            quote = BlockConverter(package, notes, extraction).convert(tree)
             quote.tag = "blockquote"
-            if any(paragraphs(quote)):
-                found.show(quote)
+            if any(paragraph_texts(quote)):
+                extraction.add_block(quote)
 
 
-def _role(shape: Element | None) -> str | None:
+def _placeholder_type(shape: Element | None) -> str | None:
     """Name the placeholder that a shape fills."""
-    place = None if shape is None else shape.find("*/*/{*}ph")
-    return None if place is None else str(place.get("type", "body"))
+    placeholder = None if shape is None else shape.find("*/*/{*}ph")
+    return None if placeholder is None else str(placeholder.get("type", "body"))
 
 
-class _Paragraphs:
+class _ParagraphStyler:
     """Marker of a slide's title and list entries."""
 
     def __init__(self) -> None:
         self._body: Element | None = None
-        self._count = Count()
-        self._levels: dict[int, Level] = {}
+        self._counter = ListCounter()
+        self._levels: dict[int, ListLevel] = {}
 
-    def begin(self, source: Element, made: Element) -> None:
-        body, role = source.getparent(), _role(next(source.iterancestors("{*}sp"), None))
-        depth = integer(next((one.get("lvl") for one in source.iterfind("{*}pPr")), None), 0)
+    def on_paragraph(self, source: Element, paragraph: Element) -> None:
+        body, role = source.getparent(), _placeholder_type(next(source.iterancestors("{*}sp"), None))
+        depth = parse_int(next((properties.get("lvl") for properties in source.iterfind("{*}pPr")), None), 0)
         number = source.find("{*}pPr/{*}buAutoNum")
-        if not text_of(source).strip():
+        if not join_runs(source).strip():
             return
         if body is not self._body or (number is None and depth <= min(self._levels, default=0)):
-            self._body, self._count, self._levels = body, Count(), {}
+            self._body, self._counter, self._levels = body, ListCounter(), {}
         if role in ("title", "ctrTitle"):
-            made.tag = "h2"
+            paragraph.tag = "h2"
         elif number is not None:
             kind = number.get("type", "")
-            label = next((one for end, one in _LABELS.items() if kind.endswith(end)), "{}.")
-            self._levels[depth] = Level(
-                label.format(f"%{depth + 1}"), _STYLES.get(kind[:7], "1"), integer(number.get("startAt"))
+            label = next(
+                (template for end, template in _LABEL_TEMPLATES.items() if kind.endswith(end)), "{}."
             )
-            made.text = entry_mark(depth, self._count.next(self._levels, depth))
+            self._levels[depth] = ListLevel(
+                label.format(f"%{depth + 1}"),
+                _NUMBER_STYLES.get(kind[:7], "1"),
+                parse_int(number.get("startAt")),
+            )
+            paragraph.text = list_marker(depth, self._counter.next_label(self._levels, depth))
         elif source.find("{*}pPr/{*}buChar") is not None or (
             role == "body" and len(body.findall("{*}p")) > 1 and source.find("{*}pPr/{*}buNone") is None
         ):
-            made.text = entry_mark(depth, BULLET)
+            paragraph.text = list_marker(depth, BULLET)

@@ -17,8 +17,8 @@ from lxml import etree
 from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.documents.office import PICTURES, picture_of, related, text_of
-from pknd.formats.media.documents.package import Package, attribute, name_of
+from pknd.formats.media.documents.office import PICTURE_TAGS, join_runs, make_picture, related_parts
+from pknd.formats.media.documents.package import Package, get_attribute, local_name
 
 _STYLE_MAP = """
 p[style-name='Quote'] => blockquote > p:fresh
@@ -28,24 +28,24 @@ u => u
 """
 _PICTURE_MARK = re.compile("\ufdd4\\d+\ufdd5")
 """Number of a picture, between two code points that no text may have."""
-_DRAWINGS = ("{*}drawing", "{*}pict", "{*}object")
+_DRAWING_TAGS = ("{*}drawing", "{*}pict", "{*}object")
 
 
-def word_layout(
-    package: Package, trees: dict[str, Element], styles: bytes, found: Extraction
+def convert_with_mammoth(
+    package: Package, trees: dict[str, Element], styles: bytes, extraction: Extraction
 ) -> Element | None:
     """Convert the settled parts of a file. Return None if Mammoth refuses them."""
     copy, pictures = io.BytesIO(), dict[str, str]()
     with ZipFile(copy, "w") as archive:
-        for part in package.names():
+        for part in package.part_names():
             if part in trees:
                 _simplify_text(root := deepcopy(trees[part]))
-                _simplify_drawings(root, related(package, part, "image"), pictures, found)
+                _simplify_drawings(root, related_parts(package, part, "image"), pictures, extraction)
                 archive.writestr(part, etree.tostring(root))
             elif part.endswith("/styles.xml"):
                 archive.writestr(part, styles)
             elif part.endswith((".rels", "[Content_Types].xml")):
-                archive.writestr(part, b"".join(package.chunks(part)))
+                archive.writestr(part, b"".join(package.read_chunks(part)))
     # Collections of its many small objects would take much of the time.
     gc.disable()
     try:
@@ -65,41 +65,52 @@ def _simplify_text(root: Element) -> None:
     for field in list(root.iter("{*}fldSimple")):
         # In the long form, a field that is a link stays one.
         begin, middle, end = (
-            sibling(field, "fldChar", fldCharType=at) for at in ("begin", "separate", "end")
+            make_word_element(field, "fldChar", fldCharType=char_type)
+            for char_type in ("begin", "separate", "end")
         )
-        field[:] = [begin, sibling(field, "instrText", attribute(field, "instr")), middle, *field, end]
+        field[:] = [
+            begin,
+            make_word_element(field, "instrText", get_attribute(field, "instr")),
+            middle,
+            *field,
+            end,
+        ]
     for ruby in list(root.iter("{*}ruby")):
-        readings = filter(None, map(text_of, ruby.iterfind("{*}rt")))
-        ruby[:] = [*ruby.iterfind("{*}rubyBase/*"), *(sibling(ruby, "t", f"({text})") for text in readings)]
+        ruby_texts = filter(None, map(join_runs, ruby.iterfind("{*}rt")))
+        ruby[:] = [
+            *ruby.iterfind("{*}rubyBase/*"),
+            *(make_word_element(ruby, "t", f"({text})") for text in ruby_texts),
+        ]
     for gap in root.iter("{*}cr", "{*}ptab", "{*}br"):
-        is_space = name_of(gap) == "ptab" or attribute(gap, "type") in ("page", "column")
-        gap.tag = sibling(gap, "tab" if is_space else "br").tag
+        is_space = local_name(gap) == "ptab" or get_attribute(gap, "type") in ("page", "column")
+        gap.tag = make_word_element(gap, "tab" if is_space else "br").tag
     etree.strip_tags(root, "{*}fldSimple", "{*}ruby", "{*}dir", "{*}bdo")
 
 
 def _simplify_drawings(
-    root: Element, parts: dict[str, str], pictures: dict[str, str], found: Extraction
+    root: Element, parts: dict[str, str], pictures: dict[str, str], extraction: Extraction
 ) -> None:
     """Reduce each drawing to its text boxes and to marks. `pictures` gets the HTML for each mark."""
-    for drawing in reversed(list(root.iter(*_DRAWINGS))):
+    for drawing in reversed(list(root.iter(*_DRAWING_TAGS))):
         marks = ""
-        for source in drawing.iter(*(f"{{*}}{name}" for name in PICTURES)):
-            if (picture := picture_of(source, parts, found)) is not None:
+        for source in drawing.iter(*(f"{{*}}{name}" for name in PICTURE_TAGS)):
+            if (picture := make_picture(source, parts, extraction)) is not None:
                 marks += (mark := f"\ufdd4{len(pictures)}\ufdd5")
                 pictures[mark] = etree.tostring(picture, encoding="unicode")
         if marks:
-            drawing.addprevious(link := sibling(root, "hyperlink"))
-            link.append(sibling(root, "t", marks))
+            drawing.addprevious(link := make_word_element(root, "hyperlink"))
+            link.append(make_word_element(root, "t", marks))
             for click in drawing.iterfind("*/{*}docPr/{*}hlinkClick"):
                 link.attrib.update({key: value for key, value in click.items() if value})
-        drawing.tag, drawing[:] = sibling(root, "pict").tag, list(drawing.iter("{*}txbxContent"))
+        drawing.tag, drawing[:] = make_word_element(root, "pict").tag, list(drawing.iter("{*}txbxContent"))
 
 
-def sibling(other: Element, name: str, text: str | None = None, **attributes: str) -> Element:
+def make_word_element(model: Element, name: str, text: str | None = None, **attributes: str) -> Element:
     """Make an element in the namespace of another one. Word has two."""
-    space = etree.QName(other).namespace
-    made = etree.Element(
-        etree.QName(space, name), {etree.QName(space, key): value for key, value in attributes.items()}
+    namespace = etree.QName(model).namespace
+    created = etree.Element(
+        etree.QName(namespace, name),
+        {etree.QName(namespace, key): value for key, value in attributes.items()},
     )
-    made.text = text
-    return made
+    created.text = text
+    return created

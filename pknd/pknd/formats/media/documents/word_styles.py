@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pknd.formats.media.documents.blocks import BULLET, Element
-from pknd.formats.media.documents.numbering import Count, Level
-from pknd.formats.media.documents.office import TRUE, is_on
-from pknd.formats.media.documents.package import attribute, integer, name_of
+from pknd.formats.media.documents.numbering import ListCounter, ListLevel
+from pknd.formats.media.documents.office import TRUE_VALUES, is_switched_on
+from pknd.formats.media.documents.package import get_attribute, local_name, parse_int
 
 _NUMBER_STYLES = {
     "decimalZero": "01",
@@ -22,121 +22,144 @@ _NUMBER_STYLES = {
 }
 _HEADING = re.compile(r"(?i)heading ?([1-9])")
 _MAX_INHERITANCE_DEPTH = 20
-_SWITCHES = ("{*}vanish", "{*}strike", "{*}dstrike")
+_SWITCH_TAGS = ("{*}vanish", "{*}strike", "{*}dstrike")
 
 
-def value(element: Element | None, path: str) -> str | None:
+def property_value(element: Element | None, path: str) -> str | None:
     """Read the value of a property; None if it is not set."""
-    found = None if element is None else element.find("/".join(f"{{*}}{one}" for one in path.split("/")))
-    return None if found is None else attribute(found, "val")
+    node = None if element is None else element.find("/".join(f"{{*}}{tag}" for tag in path.split("/")))
+    return None if node is None else get_attribute(node, "val")
 
 
-class Styles:
+class WordStyles:
     """The styles of a document."""
 
     def __init__(self, root: Element) -> None:
-        self._by_id = {attribute(one, "styleId"): one for one in root.iter("{*}style")}
-        self._usual = next(
+        self._by_id = {get_attribute(style, "styleId"): style for style in root.iter("{*}style")}
+        self._default_style_id = next(
             (
                 name
-                for name, one in self._by_id.items()
-                if attribute(one, "default") in TRUE and attribute(one, "type") == "paragraph"
+                for name, style in self._by_id.items()
+                if get_attribute(style, "default") in TRUE_VALUES
+                and get_attribute(style, "type") == "paragraph"
             ),
             None,
         )
         self._switches: dict[str | None, dict[str, bool]] = {}
-        self._defaults = _own(root.find("{*}docDefaults/{*}rPrDefault/{*}rPr"))
+        self._default_switches = _declared_switches(root.find("{*}docDefaults/{*}rPrDefault/{*}rPr"))
 
-    def chain(self, name: str | None) -> Iterator[Element]:
+    def inheritance_chain(self, name: str | None) -> Iterator[Element]:
         """Yield a style and those that it is based on."""
         for _ in range(_MAX_INHERITANCE_DEPTH):
             if (style := self._by_id.get(name or "")) is None:
                 return
             yield style
-            name = value(style, "basedOn")
+            name = property_value(style, "basedOn")
 
-    def of(self, paragraph: Element) -> str | None:
-        return value(paragraph, "pPr/pStyle") or self._usual
+    def style_id_of(self, paragraph: Element) -> str | None:
+        return property_value(paragraph, "pPr/pStyle") or self._default_style_id
 
-    def inherited(self, paragraph: Element, path: str) -> str | None:
+    def inherited_value(self, paragraph: Element, path: str) -> str | None:
         """Read a property of a paragraph, or else of its style."""
-        values = (value(one, path) for one in (paragraph, *self.chain(self.of(paragraph))))
-        return next((one for one in values if one is not None), None)
+        values = (
+            property_value(source, path)
+            for source in (paragraph, *self.inheritance_chain(self.style_id_of(paragraph)))
+        )
+        return next((candidate for candidate in values if candidate is not None), None)
 
-    def switches(self, run: Element | None, *styles: str | None) -> set[str]:
+    def active_switches(self, run: Element | None, *styles: str | None) -> set[str]:
         """Name those of `vanish`, `strike` and `dstrike` that a run's properties or styles switch on."""
-        found = dict(self._defaults)
-        for name in (*styles, value(run, "rStyle")):
+        switches = dict(self._default_switches)
+        for name in (*styles, property_value(run, "rStyle")):
             if name not in self._switches:
-                chain = [one.find("{*}rPr") for one in self.chain(name)]
-                self._switches[name] = {key: on for one in chain[::-1] for key, on in _own(one).items()}
-            found |= self._switches[name]
-        return {key for key, on in (found | _own(run)).items() if on}
+                chain = [style.find("{*}rPr") for style in self.inheritance_chain(name)]
+                self._switches[name] = {
+                    key: on
+                    for properties in chain[::-1]
+                    for key, on in _declared_switches(properties).items()
+                }
+            switches |= self._switches[name]
+        return {key for key, on in (switches | _declared_switches(run)).items() if on}
 
     def is_title(self, paragraph: Element) -> bool:
-        name = self.of(paragraph)
-        return name in ("Title", "Titel", "Titre") or value(self._by_id.get(name or ""), "name") == "Title"
+        name = self.style_id_of(paragraph)
+        return (
+            name in ("Title", "Titel", "Titre")
+            or property_value(self._by_id.get(name or ""), "name") == "Title"
+        )
 
-    def heading(self, paragraph: Element) -> int | None:
+    def heading_level(self, paragraph: Element) -> int | None:
         """Find the level of a heading, from 1."""
         if self.is_title(paragraph):
             return 1
-        name = self.of(paragraph) or ""
-        if named := _HEADING.fullmatch(value(self._by_id.get(name), "name") or name):
-            return int(named[1])
-        level = integer(self.inherited(paragraph, "pPr/outlineLvl"), 9)
+        name = self.style_id_of(paragraph) or ""
+        if match := _HEADING.fullmatch(property_value(self._by_id.get(name), "name") or name):
+            return int(match[1])
+        level = parse_int(self.inherited_value(paragraph, "pPr/outlineLvl"), 9)
         return level + 1 if level < 9 else None
 
 
-def _own(properties: Element | None) -> dict[str, bool]:
+def _declared_switches(properties: Element | None) -> dict[str, bool]:
     # Deeper ones are the properties before a tracked change.
-    found = () if properties is None else properties.iterchildren(*_SWITCHES)
-    return {name_of(one): is_on(one) for one in found}
+    switches = () if properties is None else properties.iterchildren(*_SWITCH_TAGS)
+    return {local_name(switch): is_switched_on(switch) for switch in switches}
 
 
-class Numbers:
+class WordNumbering:
     """The lists of a document. Those of one definition share their count."""
 
-    def __init__(self, root: Element, styles: Styles) -> None:
+    def __init__(self, root: Element, styles: WordStyles) -> None:
         self._styles = styles
-        self._counts: dict[str, Count] = defaultdict(Count)
-        self._lists: dict[str, tuple[str, dict[int, Level], dict[int, int]]] = {}
-        self._depths: dict[str | None, int] = {}
-        defined = {attribute(one, "abstractNumId"): one for one in root.iter("{*}abstractNum")}
-        linked = {value(one, "styleLink"): key for key, one in defined.items()}
-        for one in root.iter("{*}num"):
-            key = value(one, "abstractNumId") or ""
-            key = linked.get(value(defined.get(key), "numStyleLink") or "", key)
+        self._counters: dict[str, ListCounter] = defaultdict(ListCounter)
+        self._lists: dict[str, tuple[str, dict[int, ListLevel], dict[int, int]]] = {}
+        self._depth_by_style: dict[str | None, int] = {}
+        definitions = {
+            get_attribute(definition, "abstractNumId"): definition
+            for definition in root.iter("{*}abstractNum")
+        }
+        linked = {property_value(definition, "styleLink"): key for key, definition in definitions.items()}
+        for instance in root.iter("{*}num"):
+            key = property_value(instance, "abstractNumId") or ""
+            key = linked.get(property_value(definitions.get(key), "numStyleLink") or "", key)
             levels = {}
-            for level in (*(defined[key].iter("{*}lvl") if key in defined else ()), *one.iter("{*}lvl")):
-                depth = integer(attribute(level, "ilvl"), 0)
-                levels[depth] = _level(level)
-                if style := value(level, "pStyle"):
-                    self._depths[style] = depth
+            for level in (
+                *(definitions[key].iter("{*}lvl") if key in definitions else ()),
+                *instance.iter("{*}lvl"),
+            ):
+                depth = parse_int(get_attribute(level, "ilvl"), 0)
+                levels[depth] = _parse_list_level(level)
+                if style := property_value(level, "pStyle"):
+                    self._depth_by_style[style] = depth
             starts = {
-                integer(attribute(other, "ilvl"), 0): integer(start)
-                for other in one.iter("{*}lvlOverride")
-                if (start := value(other, "startOverride"))
+                parse_int(get_attribute(override, "ilvl"), 0): parse_int(start)
+                for override in instance.iter("{*}lvlOverride")
+                if (start := property_value(override, "startOverride"))
             }
-            levels |= {at: replace(levels[at], start=start) for at, start in starts.items() if at in levels}
-            self._lists[attribute(one, "numId")] = key, levels, starts
+            levels |= {
+                level_depth: replace(levels[level_depth], start=start)
+                for level_depth, start in starts.items()
+                if level_depth in levels
+            }
+            self._lists[get_attribute(instance, "numId")] = key, levels, starts
 
-    def next(self, paragraph: Element) -> tuple[int, str] | None:
+    def number_paragraph(self, paragraph: Element) -> tuple[int, str] | None:
         """Count a paragraph, and return its level and label if it belongs to a list."""
-        if (found := self._lists.get(self._styles.inherited(paragraph, "pPr/numPr/numId") or "")) is None:
+        if (
+            numbered_list := self._lists.get(self._styles.inherited_value(paragraph, "pPr/numPr/numId") or "")
+        ) is None:
             return None
-        key, levels, starts = found
-        stated = self._styles.inherited(paragraph, "pPr/numPr/ilvl")
-        depth = integer(stated, self._depths.get(self._styles.of(paragraph), 0))
-        return depth, self._counts[key].next(levels, depth, starts.pop(depth, None))
+        key, levels, starts = numbered_list
+        declared_depth = self._styles.inherited_value(paragraph, "pPr/numPr/ilvl")
+        depth = parse_int(declared_depth, self._depth_by_style.get(self._styles.style_id_of(paragraph), 0))
+        return depth, self._counters[key].next_label(levels, depth, starts.pop(depth, None))
 
 
-def _level(level: Element) -> Level:
-    style = value(level, "numFmt") or ""
-    return Level(
-        BULLET if style == "bullet" else value(level, "lvlText") or "",
+def _parse_list_level(level: Element) -> ListLevel:
+    style = property_value(level, "numFmt") or ""
+    return ListLevel(
+        BULLET if style == "bullet" else property_value(level, "lvlText") or "",
         _NUMBER_STYLES.get(style, "1"),
-        integer(value(level, "start"), 0),
-        restarts=value(level, "lvlRestart") != "0",
-        has_only_digits=is_on(level.find("{*}isLgl")),
+        parse_int(property_value(level, "start"), 0),
+        restarts=property_value(level, "lvlRestart") != "0",
+        has_only_digits=is_switched_on(level.find("{*}isLgl")),
     )

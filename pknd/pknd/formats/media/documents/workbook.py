@@ -8,173 +8,192 @@ from datetime import datetime, timedelta
 from functools import lru_cache, reduce
 from typing import BinaryIO
 
-from pknd.formats.media.documents.blocks import Element, element
+from pknd.formats.media.documents.blocks import Element, make_element
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.number_formats import (
-    BUILT_IN,
+    BUILT_IN_FORMATS,
     DAY_ZERO,
     DAY_ZERO_1904,
-    shown_number,
-    shown_text,
+    format_number,
+    format_text,
 )
 from pknd.formats.media.documents.office import (
-    TRUE,
-    Blocks,
+    TRUE_VALUES,
+    BlockConverter,
+    find_part,
     has_text,
-    is_on,
-    opened,
-    part_of,
-    related,
-    text_of,
+    is_switched_on,
+    join_runs,
+    open_package,
+    related_parts,
 )
-from pknd.formats.media.documents.package import Package, attribute, integer, name_of
+from pknd.formats.media.documents.package import Package, get_attribute, local_name, parse_int
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import Hidden
+from pknd.formats.media.facts import HiddenContent
 
-_ESCAPED = re.compile(r"_x([0-9A-F]{4})_")
-_PLACE = re.compile(r"([A-Z]{1,3})(\d{1,7})")
-_NO_SIZE = re.compile(r"0(?:\.0\d*)?")
+_ESCAPED_CHAR = re.compile(r"_x([0-9A-F]{4})_")
+_CELL_REFERENCE = re.compile(r"([A-Z]{1,3})(\d{1,7})")
+_ZERO_SIZE = re.compile(r"0(?:\.0\d*)?")
 
 
-def read_xlsx(file: BinaryIO, found: Extraction) -> None:
-    package, main = opened(file, found, "xl/workbook.xml")
-    parts, cells = related(package, main, "worksheet"), _Cells(package, main, found)
-    listed: dict[str, str | None] = {}
-    for one in package.elements(main, "sheet", "workbookPr"):
-        if is_hidden := one.get("state", "visible") != "visible":
-            found.hidden.add(Hidden.SHEETS)
-        if one.get("date1904") in TRUE:
-            cells.day_zero = DAY_ZERO_1904
-        elif (key := attribute(one, "id")) in parts:
-            listed[parts[key]] = None if is_hidden else one.get("name", "")
-    for part, name in (listed or dict.fromkeys(package.numbered("xl/worksheets/sheet"), "")).items():
+def read_xlsx(file: BinaryIO, extraction: Extraction) -> None:
+    package, main = open_package(file, extraction, "xl/workbook.xml")
+    parts, formatter = related_parts(package, main, "worksheet"), _CellFormatter(package, main, extraction)
+    sheet_names: dict[str, str | None] = {}
+    for node in package.iter_elements(main, "sheet", "workbookPr"):
+        if is_hidden := node.get("state", "visible") != "visible":
+            extraction.hidden.add(HiddenContent.SHEETS)
+        if node.get("date1904") in TRUE_VALUES:
+            formatter.day_zero = DAY_ZERO_1904
+        elif (key := get_attribute(node, "id")) in parts:
+            sheet_names[parts[key]] = None if is_hidden else node.get("name", "")
+    for part, name in (
+        sheet_names or dict.fromkeys(package.numbered_parts("xl/worksheets/sheet"), "")
+    ).items():
         if name is None:
             continue
-        sheet = Sheet(name, found)
+        sheet = Sheet(name, extraction)
         try:
-            _fill(sheet, package, part, cells, found)
+            _fill_sheet(sheet, package, part, formatter, extraction)
         finally:
-            sheet.show()
-        for comments in related(package, part, "comments").values():
-            for comment in package.elements(comments, "comment"):
-                row, column = _place(comment.get("ref", "")) or (0, 0)
-                if not sheet.hides(row, column):
-                    found.show(element("p", text=f"{comment.get('ref', '')}: {text_of(comment)}"))
-        for other in related(package, part, "drawing").values():
-            drawing = package.tree(other, found)
+            sheet.add_to_extraction()
+        for comments in related_parts(package, part, "comments").values():
+            for comment in package.iter_elements(comments, "comment"):
+                row, column = _parse_cell_reference(comment.get("ref", "")) or (0, 0)
+                if not sheet.is_hidden(row, column):
+                    extraction.add_block(
+                        make_element("p", text=f"{comment.get('ref', '')}: {join_runs(comment)}")
+                    )
+        for drawing_part in related_parts(package, part, "drawing").values():
+            drawing = package.parse_part(drawing_part, extraction)
             for anchor in drawing.findall("{*}twoCellAnchor"):
                 # A shape shrinks with the rows and columns below it.
-                if has_text(anchor) and all(sheet.hides(*_corner(anchor, end)) for end in ("from", "to")):
+                if has_text(anchor) and all(
+                    sheet.is_hidden(*_anchor_corner(anchor, end)) for end in ("from", "to")
+                ):
                     anchor.clear()
-            found.show(Blocks(package, other, found).of(drawing))
+            extraction.add_block(BlockConverter(package, drawing_part, extraction).convert(drawing))
 
 
-def _corner(anchor: Element, end: str) -> tuple[int, int]:
-    row, column = (integer(anchor.findtext(f"{{*}}{end}/{{*}}{one}"), 0) + 1 for one in ("row", "col"))
+def _anchor_corner(anchor: Element, end: str) -> tuple[int, int]:
+    row, column = (parse_int(anchor.findtext(f"{{*}}{end}/{{*}}{axis}"), 0) + 1 for axis in ("row", "col"))
     return row, column
 
 
-def _fill(sheet: Sheet, package: Package, part: str, cells: _Cells, found: Extraction) -> None:
-    row, cells.shows_zeros = 0, True
-    for one in package.elements(part, "sheetView", "col", "row", "mergeCell"):
-        name = name_of(one)
-        is_hidden = one.get("hidden") in TRUE or _NO_SIZE.fullmatch(one.get("ht", one.get("width", "")))
+def _fill_sheet(
+    sheet: Sheet, package: Package, part: str, formatter: _CellFormatter, extraction: Extraction
+) -> None:
+    row, formatter.shows_zeros = 0, True
+    for node in package.iter_elements(part, "sheetView", "col", "row", "mergeCell"):
+        name = local_name(node)
+        is_hidden = node.get("hidden") in TRUE_VALUES or _ZERO_SIZE.fullmatch(
+            node.get("ht", node.get("width", ""))
+        )
         if name == "sheetView":
-            cells.shows_zeros = one.get("showZeros", "1") in TRUE
+            formatter.shows_zeros = node.get("showZeros", "1") in TRUE_VALUES
         elif name == "row":
-            found.check_time()
-            row, column = integer(one.get("r"), row + 1), 0
+            extraction.check_deadline()
+            row, column = parse_int(node.get("r"), row + 1), 0
             if is_hidden:
                 sheet.hidden_rows.add(row)
-            elif not any(map(len, one)) or sheet.passes_over():
+            elif not any(map(len, node)) or sheet.skip_if_full():
                 continue
-            for cell in one:
-                column = _column(cell.get("r", "").rstrip(string.digits)[:3]) or column + 1
+            for cell in node:
+                column = _column_number(cell.get("r", "").rstrip(string.digits)[:3]) or column + 1
                 if len(cell):
-                    sheet.put(row, column, cells.shown(cell))
+                    sheet.set_cell(row, column, formatter.displayed_text(cell))
         elif name == "mergeCell":
-            first, _, last = one.get("ref", "").partition(":")
-            if (begin := _place(first)) and (end := _place(last)):
-                sheet.merged[begin] = end
+            first, _, last = node.get("ref", "").partition(":")
+            if (begin := _parse_cell_reference(first)) and (end := _parse_cell_reference(last)):
+                sheet.merged_ranges[begin] = end
         elif is_hidden:
-            last = min(integer(one.get("max")), LAST_COLUMN)
-            sheet.hidden_columns.update(range(integer(one.get("min")), last + 1))
+            last = min(parse_int(node.get("max")), LAST_COLUMN)
+            sheet.hidden_columns.update(range(parse_int(node.get("min")), last + 1))
 
 
-def _place(name: str) -> tuple[int, int] | None:
+def _parse_cell_reference(name: str) -> tuple[int, int] | None:
     """Find the row and column of a name such as B3."""
-    if (place := _PLACE.fullmatch(name)) is None:
+    if (match := _CELL_REFERENCE.fullmatch(name)) is None:
         return None
-    return int(place[2]), _column(place[1])
+    return int(match[2]), _column_number(match[1])
 
 
 @lru_cache(maxsize=1024)
-def _column(letters: str) -> int:
+def _column_number(letters: str) -> int:
     return reduce(lambda number, letter: number * 26 + ord(letter) - 64, letters, 0)
 
 
-class _Cells:
+class _CellFormatter:
     """The texts and formats that the cells of a workbook share."""
 
-    def __init__(self, package: Package, main: str, found: Extraction) -> None:
+    def __init__(self, package: Package, main: str, extraction: Extraction) -> None:
         self.day_zero = DAY_ZERO
         self.shows_zeros = True
-        self._found = found
-        part = part_of(package, main, "sharedStrings", "xl/sharedStrings.xml")
-        self._strings = [_rich(one) for one in package.elements(part, "si")] if part in package else []
+        self._extraction = extraction
+        part = find_part(package, main, "sharedStrings", "xl/sharedStrings.xml")
+        self._shared_strings = (
+            [_rich_text(shared_string) for shared_string in package.iter_elements(part, "si")]
+            if part in package
+            else []
+        )
         self._styles: dict[str, tuple[str, bool]] = {}
-        if (part := part_of(package, main, "styles", "xl/styles.xml")) in package:
-            styles = package.tree(part, found)
-            codes = BUILT_IN | {
-                integer(one.get("numFmtId")): one.get("formatCode", "")
-                for one in styles.iterfind("{*}numFmts/*")
+        if (part := find_part(package, main, "styles", "xl/styles.xml")) in package:
+            styles = package.parse_part(part, extraction)
+            codes = BUILT_IN_FORMATS | {
+                parse_int(number_format.get("numFmtId")): number_format.get("formatCode", "")
+                for number_format in styles.iterfind("{*}numFmts/*")
             }
-            struck = {at for at, one in enumerate(styles.iterfind("{*}fonts/*")) if _is_struck(one)}
+            struck_fonts = {
+                index for index, font in enumerate(styles.iterfind("{*}fonts/*")) if _is_struck(font)
+            }
             self._styles = {
-                str(at): (
-                    codes.get(integer(one.get("numFmtId"), 0), ""),
-                    integer(one.get("fontId"), 0) in struck,
+                str(index): (
+                    codes.get(parse_int(cell_format.get("numFmtId"), 0), ""),
+                    parse_int(cell_format.get("fontId"), 0) in struck_fonts,
                 )
-                for at, one in enumerate(styles.iterfind("{*}cellXfs/*"))
+                for index, cell_format in enumerate(styles.iterfind("{*}cellXfs/*"))
             }
 
-    def shown(self, cell: Element) -> str:
+    def displayed_text(self, cell: Element) -> str:
         code, is_struck = self._styles.get(cell.get("s", "0"), ("", False))
-        kind, value = cell.get("t", "n"), next((one.text or "" for one in cell if name_of(one) == "v"), "")
+        kind, value = (
+            cell.get("t", "n"),
+            next((child.text or "" for child in cell if local_name(child) == "v"), ""),
+        )
         if kind == "inlineStr":
-            value = "".join(map(_rich, cell.iterfind("{*}is")))
+            value = "".join(map(_rich_text, cell.iterfind("{*}is")))
         elif kind == "s" and value:
-            value = self._strings[int(value)]
+            value = self._shared_strings[int(value)]
         if not value:
             # Some programs save formulas without their results.
             formula = cell.findtext("{*}f") if kind == "n" else None
-            return shown_text(f"={formula}", code) if formula else ""
+            return format_text(f"={formula}", code) if formula else ""
         if kind == "n" and value == "0" and not self.shows_zeros and code.count(";") < 2:
             return ""
-        if not (text := self._formatted(value, kind, code)).strip() and value.strip(" 0"):
-            self._found.hidden.add(Hidden.CELLS)
+        if not (text := self._format_value(value, kind, code)).strip() and value.strip(" 0"):
+            self._extraction.hidden.add(HiddenContent.CELLS)
         return f"~~{text}~~" if is_struck and text.strip() and "~~" not in text else text
 
-    def _formatted(self, value: str, kind: str, code: str) -> str:
+    def _format_value(self, value: str, kind: str, code: str) -> str:
         try:
             if kind == "n":
-                return shown_number(float(value), code, self.day_zero)
+                return format_number(float(value), code, self.day_zero)
             if kind == "d":
                 days = (datetime.fromisoformat(value).replace(tzinfo=None) - DAY_ZERO) / timedelta(days=1)
-                return shown_number(days, code or BUILT_IN[14])
+                return format_number(days, code or BUILT_IN_FORMATS[14])
         except ValueError:
             return value
         if kind == "b":
-            value = "TRUE" if value in TRUE else "FALSE"
-        return shown_text(_ESCAPED.sub(lambda match: chr(int(match[1], 16)), value), code)
+            value = "TRUE" if value in TRUE_VALUES else "FALSE"
+        return format_text(_ESCAPED_CHAR.sub(lambda match: chr(int(match[1], 16)), value), code)
 
 
-def _rich(text: Element) -> str:
+def _rich_text(text: Element) -> str:
     if text.find("{*}r/{*}rPr/{*}strike") is None:
-        return text_of(text)
-    runs = ((text_of(one), _is_struck(one.find("{*}rPr"))) for one in text.iterfind("{*}r"))
+        return join_runs(text)
+    runs = ((join_runs(run), _is_struck(run.find("{*}rPr"))) for run in text.iterfind("{*}r"))
     return "".join(f"~~{part}~~" if is_struck else part for part, is_struck in runs).replace("~~~~", "")
 
 
 def _is_struck(font: Element | None) -> bool:
-    return font is not None and is_on(font.find("{*}strike"))
+    return font is not None and is_switched_on(font.find("{*}strike"))

@@ -7,7 +7,7 @@ from itertools import islice
 from pathlib import Path
 
 from pkn_protocol.values import value_class
-from pknd.formats.capture.files.regular_files import NotRegular, open_regular
+from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular
 
 _MAX_FILES = 20_000
 _MAX_FILE_BYTES = 1024 * 1024
@@ -18,7 +18,7 @@ _ADOC_TITLE = r"=+ +(?P<title>.*)"
 _ADOC_LABEL = re.compile(
     rf"""(?m)\[(?:\[|#|id=["']?)(?P<name>[\w:{{}}-]+)[^\]\n]*\]+(?=\s*^{_ADOC_TITLE}|)"""
 )
-_RST_FIRST, _ADOC_FIRST = re.compile(f"(?m)^{_RST_TITLE}"), re.compile(f"(?m)^{_ADOC_TITLE}")
+_RST_FIRST_TITLE, _ADOC_FIRST_TITLE = re.compile(f"(?m)^{_RST_TITLE}"), re.compile(f"(?m)^{_ADOC_TITLE}")
 
 
 @value_class
@@ -31,39 +31,45 @@ class Label:
 
 
 @value_class
-class Labels:
+class LabelIndex:
     by_name: dict[str, Label]
     titles: dict[Path, str]
 
 
-def project_of(folder: Path, suffix: str) -> Path:
+def find_project_root(folder: Path, suffix: str) -> Path:
     """Find the top of the project in which a folder lies."""
-    above = [folder, *folder.parents][:_MAX_FOLDER_LEVELS]
-    for one in above:
-        if (one / "conf.py").is_file() or (one / "antora.yml").is_file():
-            return one
-    for one in above[1:]:
-        if next(one.glob(f"*{suffix}"), None) is None:
+    ancestors = [folder, *folder.parents][:_MAX_FOLDER_LEVELS]
+    for ancestor in ancestors:
+        if (ancestor / "conf.py").is_file() or (ancestor / "antora.yml").is_file():
+            return ancestor
+    for ancestor in ancestors[1:]:
+        if next(ancestor.glob(f"*{suffix}"), None) is None:
             break
-        folder = one
+        folder = ancestor
     return folder
 
 
-def labels_below(project: Path, suffix: str) -> Labels:
-    label, first = (_RST_LABEL, _RST_FIRST) if suffix.lower().startswith(".r") else (_ADOC_LABEL, _ADOC_FIRST)
-    found = Labels({}, {})
+def collect_labels(project: Path, suffix: str) -> LabelIndex:
+    label_pattern, title_pattern = (
+        (_RST_LABEL, _RST_FIRST_TITLE)
+        if suffix.lower().startswith(".r")
+        else (_ADOC_LABEL, _ADOC_FIRST_TITLE)
+    )
+    labels = LabelIndex({}, {})
     for path in sorted(islice(project.rglob(f"*{suffix}"), _MAX_FILES)):
         try:
             with open_regular(path) as file:
                 text = file.read(_MAX_FILE_BYTES).decode("utf-8", "replace").replace("\r\n", "\n")
-        except (OSError, NotRegular):
+        except (OSError, NotRegularFile):
             continue
-        if title := first.search(text):
-            found.titles[path] = _plain(title["title"])
-        for one in label.finditer(text):
-            words = _plain(one["title"] or "")
-            found.by_name.setdefault(label_key(one["name"]), Label(path, words, words or one["name"]))
-    return found
+        if title := title_pattern.search(text):
+            labels.titles[path] = _strip_markup(title["title"])
+        for match in label_pattern.finditer(text):
+            heading = _strip_markup(match["title"] or "")
+            labels.by_name.setdefault(
+                label_key(match["name"]), Label(path, heading, heading or match["name"])
+            )
+    return labels
 
 
 def label_key(name: str) -> str:
@@ -71,5 +77,5 @@ def label_key(name: str) -> str:
     return " ".join(name.casefold().removesuffix("_{context}").split())
 
 
-def _plain(title: str) -> str:
+def _strip_markup(title: str) -> str:
     return re.sub(r":[\w:-]+:(?=`)|[`*]", "", title).strip()

@@ -9,7 +9,7 @@ from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.lost_words import lost_words, words_in
 
-_NOT_SHOWN = {
+_HIDDEN_MARKUP = {
     "rst": re.compile(
         r"(?m)^( *)\.\.(?: (?!\[|(?!index|meta)[\w:-]+ ?::).*)?\n(?>\1 +.*\n| *\n)*+|^ +:[\w-]+:.*"
     ),
@@ -22,8 +22,8 @@ _PROSE = lazy_pattern(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0
 """Three words in a row, or a script without spaces. A single word may be a keyword of the markup."""
 
 
-def lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:
+def words_lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:
     """List the first words of a source's sentences that are nowhere in pandoc's HTML."""
-    prose = " ".join(_PROSE.findall(_NOT_SHOWN[syntax].sub("\n", source + "\n"))).lower()
+    prose = " ".join(_PROSE.findall(_HIDDEN_MARKUP[syntax].sub("\n", source + "\n"))).lower()
     # A sentence may stand twice in a source, as a link and as its target.
     return lost_words(" ".join(dict.fromkeys(words_in(prose))), unquote(unescape(output)).lower())

@@ -9,28 +9,28 @@ from subprocess import DEVNULL, PIPE, TimeoutExpired
 
 from pkn_system import system
 from pknd.base.programs import find_program
-from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import CaptureError
 
-_SECONDS = 20
-_MEMORY = "-M512m"
-_LEAST = {"asciidoc": (3, 8, 3)}
-_SANDBOXED = (2, 15)
+_TIMEOUT_SECONDS = 20
+_MEMORY_LIMIT_OPTION = "-M512m"
+_MIN_VERSION_BY_SYNTAX = {"asciidoc": (3, 8, 3)}
+_MIN_SANDBOX_VERSION = (2, 15)
 """The first version with `--sandbox`, in which a text can include no file and fetch no address."""
-_RENAMED = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
+_RENAMED_OPTIONS = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
 """Deprecated options and their successors."""
 
 
 class NoPandoc(CaptureError):
-    """Error for markup that no installed pandoc reads. `needed` names the version."""
+    """Error for markup that no installed pandoc reads. `required_version` names the version."""
 
-    def __init__(self, path: Path, needed: str) -> None:
+    def __init__(self, path: Path, required_version: str) -> None:
         super().__init__(
             "not-captured",
-            f"{shown(path)} cannot become a page without {needed}",
+            f"{format_path(path)} cannot become a page without {required_version}",
             "install it from https://pandoc.org, and try again",
         )
-        self.needed = needed
+        self.required_version = required_version
 
 
 class Pandoc:
@@ -42,28 +42,30 @@ class Pandoc:
 
     @cached_property
     def _version(self) -> tuple[int, ...]:
-        found = re.search(rb"\d+(?:\.\d+)+", self._run("--version") or b"")
-        return tuple(map(int, found[0].split(b"."))) if found else ()
+        match = re.search(rb"\d+(?:\.\d+)+", self._run("--version") or b"")
+        return tuple(map(int, match[0].split(b"."))) if match else ()
 
     @cached_property
     def _options(self) -> list[str]:
-        known = (self._run("--help") or b"").decode("utf-8", "replace")
-        return [new if new.partition("=")[0] in known else old for old, new in _RENAMED.items()]
+        help_text = (self._run("--help") or b"").decode("utf-8", "replace")
+        return [new if new.partition("=")[0] in help_text else old for old, new in _RENAMED_OPTIONS.items()]
 
-    def html(self, text: str, syntax: str, path: Path) -> str:
+    def to_html(self, text: str, syntax: str, path: Path) -> str:
         """Convert the text of a file. Blocking. Raises CaptureError."""
-        if self._version < (least := _LEAST.get(syntax, _SANDBOXED)):
+        if self._version < (min_version := _MIN_VERSION_BY_SYNTAX.get(syntax, _MIN_SANDBOX_VERSION)):
             raise NoPandoc(
-                path, f"pandoc {'.'.join(map(str, least))} or newer" if self._version else "pandoc"
+                path, f"pandoc {'.'.join(map(str, min_version))} or newer" if self._version else "pandoc"
             )
         options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", *self._options)
-        output = self._run(*options, "+RTS", _MEMORY, "-RTS", given=text.encode("utf-8", "replace"))
+        output = self._run(
+            *options, "+RTS", _MEMORY_LIMIT_OPTION, "-RTS", input_bytes=text.encode("utf-8", "replace")
+        )
         if output is None:
             reason = "pandoc refuses its markup, or exceeds the limits of time and memory"
-            raise CaptureError("not-captured", f"{shown(path)} cannot become a page: {reason}")
+            raise CaptureError("not-captured", f"{format_path(path)} cannot become a page: {reason}")
         return output.decode("utf-8", "replace")
 
-    def _run(self, *arguments: str, given: bytes = b"") -> bytes | None:
+    def _run(self, *arguments: str, input_bytes: bytes = b"") -> bytes | None:
         if self._program is None:
             return None
         try:
@@ -72,7 +74,7 @@ class Pandoc:
             return None
         with process:
             try:
-                output, _ = process.communicate(given, _SECONDS)
+                output, _ = process.communicate(input_bytes, _TIMEOUT_SECONDS)
             except TimeoutExpired:
                 process.kill()
                 return None

@@ -7,66 +7,73 @@ import re
 from pathlib import Path
 
 from pknd.formats.capture.syntax.html_markdown import Element
-from pknd.formats.media.pages.labels import Labels, label_key
-from pknd.formats.media.pages.tidying import become, href, tidied
+from pknd.formats.media.pages.labels import LabelIndex, label_key
+from pknd.formats.media.pages.tidying import relative_href, replace_element, tidy_pandoc_html
 
 _TOCTREE = re.compile(r"(?m)^( *)\.\. toctree::.*\n((?>\1 +.*\n?| *\n)*+)")
 _INCLUDE = re.compile(r"(?m)^( *)\.\. (?:literal)?include:: +([^<\s].*)\n(?>\1 +:.*\n)*+")
-_FROM_FILE = re.compile(
+_FILE_DIRECTIVE = re.compile(
     r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: +(.+)\n(?>\1 +:.*\n)*+"
 )
-_TITLED = re.compile(r"(?s)(.*?)\s*<([^<>]+)>")
-_PROSE = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
+_TITLED_TARGET = re.compile(r"(?s)(.*?)\s*<([^<>]+)>")
+_PROSE_ROLES = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
 
-def prepared(source: str, path: Path, project: Path) -> str:
+def preprocess(source: str, path: Path, project: Path) -> str:
     """Write tables of contents and included files as links. pandoc would run them together, or drop them."""
 
-    def listed(tree: re.Match[str]) -> str:
+    def toctree_to_links(tree: re.Match[str]) -> str:
         lines = [line.strip() for line in tree[2].splitlines()]
-        entries = [one for one in lines if one and not one.startswith(":") and one != "self"]
-        names = [name for one in entries for name in _matching(one, path, project)]
+        entries = [line for line in lines if line and not line.startswith(":") and line != "self"]
+        names = [name for entry in entries for name in _expand_glob(entry, path, project)]
         return "".join(f"{tree[1]}* :doc:`{name}`\n" for name in names) + "\n"
 
-    text = _TOCTREE.sub(listed, source + "\n")
-    for included in (_INCLUDE, _FROM_FILE):
-        text = included.sub(r"\1See :download:`\2`.\n\n", text)
+    text = _TOCTREE.sub(toctree_to_links, source + "\n")
+    for directive in (_INCLUDE, _FILE_DIRECTIVE):
+        text = directive.sub(r"\1See :download:`\2`.\n\n", text)
     return text
 
 
-def _matching(entry: str, path: Path, project: Path) -> list[str]:
+def _expand_glob(entry: str, path: Path, project: Path) -> list[str]:
     if "*" not in entry or ".." in entry or "<" in entry:
         return [entry]
     # Python refuses two stars within a name.
     pattern = re.sub(r"\*{2,}(?!/)|(?<=[^/])\*{2,}", "*", entry.strip("/"))
-    found = sorted((project if entry.startswith("/") else path.parent).glob(pattern + path.suffix))
-    return [Path(os.path.relpath(one, path.parent)).as_posix() for one in found if one != path]
+    files = sorted((project if entry.startswith("/") else path.parent).glob(pattern + path.suffix))
+    return [Path(os.path.relpath(file, path.parent)).as_posix() for file in files if file != path]
 
 
-def linked(root: Element, path: Path, project: Path, labels: Labels) -> Element:
-    def file(name: str) -> Path:
+def resolve_links(root: Element, path: Path, project: Path, labels: LabelIndex) -> Element:
+    def resolve_path(name: str) -> Path:
         return Path(
             os.path.normpath(project / name.lstrip("/") if name.startswith("/") else path.parent / name)
         )
 
-    for one in root.xpath("//code[@role]"):
-        role, text = one.get("role").rpartition(":")[2], " ".join("".join(one.itertext()).split())
-        titled = _TITLED.fullmatch(text)
-        words, name = (titled[1], titled[2]) if titled else ("", text)
+    for node in root.xpath("//code[@role]"):
+        role, text = node.get("role").rpartition(":")[2], " ".join("".join(node.itertext()).split())
+        titled = _TITLED_TARGET.fullmatch(text)
+        link_text, name = (titled[1], titled[2]) if titled else ("", text)
         if role == "doc" and "://" in name:
-            become(one, "a", words or name, href=name)
+            replace_element(node, "a", link_text or name, href=name)
         elif role == "doc":
-            target = file(name.removesuffix(path.suffix) + path.suffix)
-            become(one, "a", words or labels.titles.get(target, name), href=href(target, path))
+            target = resolve_path(name.removesuffix(path.suffix) + path.suffix)
+            replace_element(
+                node, "a", link_text or labels.titles.get(target, name), href=relative_href(target, path)
+            )
         elif role == "download":
-            become(one, "a", words or name, href=href(file(name), path))
+            replace_element(node, "a", link_text or name, href=relative_href(resolve_path(name), path))
         elif role in ("ref", "numref", "any") and (label := labels.by_name.get(label_key(name))):
-            become(one, "a", words or label.title or name, href=href(label.path, path, label.anchor))
+            replace_element(
+                node,
+                "a",
+                link_text or label.title or name,
+                href=relative_href(label.path, path, label.anchor),
+            )
         elif role in ("pep", "rfc"):
-            become(one, "span", words or f"{role.upper()} {name}")
+            replace_element(node, "span", link_text or f"{role.upper()} {name}")
         else:
             short = name.rpartition(".")[2] if name.startswith("~") else name.lstrip("!")
-            become(one, "span" if role in (*_PROSE, "ref") else "code", words or short)
+            replace_element(node, "span" if role in (*_PROSE_ROLES, "ref") else "code", link_text or short)
     for picture in root.xpath("//img[starts-with(@src, '/')]"):
-        picture.set("src", href(file(picture.get("src")), path))
-    return tidied(root)
+        picture.set("src", relative_href(resolve_path(picture.get("src")), path))
+    return tidy_pandoc_html(root)

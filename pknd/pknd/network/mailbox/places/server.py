@@ -14,9 +14,9 @@ from lxml import etree
 from yarl import URL
 
 from pkn_protocol.values import value_class
-from pknd.formats.http_client.authorities import verifying_context
-from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body
-from pknd.formats.http_client.failures import broken, refused
+from pknd.formats.http_client.authorities import verifying_tls_context
+from pknd.formats.http_client.body import ACCEPTED_ENCODING, BadBody, TooLong, read_body
+from pknd.formats.http_client.failures import connection_error, status_error
 from pknd.network.channel.tunnels import ProxyFailed, find_tunnel
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
@@ -89,13 +89,13 @@ class ServerClient:
             except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
                 # Back in the office, a firewall may accept a direct connection and then cut it.
                 self._last_proxy = {}
-                failure = broken(url.host or "", error)
+                failure = connection_error(url.host or "", error)
                 if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
                     break
             else:
                 if reply.status not in _TRANSIENT_STATUSES:
                     return reply
-                failure = refused(url.host or "", reply.status, reply.headers)
+                failure = status_error(url.host or "", reply.status, reply.headers)
             backoff = min(failure.retry_after or 2**attempt * (1 + self._random()) / 2, _MAX_BACKOFF_SECONDS)
             self._paused_until = max(self._paused_until, loop.time() + backoff)
         raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint)
@@ -109,7 +109,7 @@ class ServerClient:
         max_bytes: int,
         middlewares: tuple[aiohttp.ClientMiddlewareType, ...],
     ) -> Reply:
-        tls = await asyncio.to_thread(verifying_context)
+        tls = await asyncio.to_thread(verifying_tls_context)
         self._session = session = self._session or aiohttp.ClientSession(auto_decompress=False)
         total_timeout = 2 * _READ_TIMEOUT_SECONDS + (len(data) + max_bytes) / _MIN_BYTES_PER_SECOND
 
@@ -117,7 +117,7 @@ class ServerClient:
             async with session.request(
                 method,
                 url,
-                headers={"Accept-Encoding": PACKED, **headers},
+                headers={"Accept-Encoding": ACCEPTED_ENCODING, **headers},
                 data=io.BytesIO(data) if data else None,
                 proxy=proxy,
                 ssl=tls,
@@ -179,7 +179,7 @@ class ServerClient:
         if reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             raise PlaceError(PlaceFailure.TOO_LARGE, f'the storage "{self.address}" refuses a large file')
         if not reply.is_ok:
-            failure = refused(f'"{self.address}"', reply.status, reply.headers)
+            failure = status_error(f'"{self.address}"', reply.status, reply.headers)
             raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint or "check the address")
 
     def parse_listing(self, reply: Reply, root: str) -> Iterator[Any]:

@@ -12,7 +12,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import SCAN, SPEECH, recognition_kind_of
-from pknd.formats.capture.files.media_types import PLAIN_BYTES, RECORDINGS
+from pknd.formats.capture.files.media_types import OCTET_STREAM, RECORDING_SIGNATURES
 from pknd.storage.store.index.file_uses import queue_link_check
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, stored_from_row
 from pknd.storage.store.records.versions import state_records_of
@@ -97,7 +97,9 @@ def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
 def _recognition_kind(version: Record) -> str | None:
     item = body_of(version)
     is_mistyped = (
-        item.payload and item.payload.type == PLAIN_BYTES and suffix_of(item.name or "") in RECORDINGS
+        item.payload
+        and item.payload.type == OCTET_STREAM
+        and suffix_of(item.name or "") in RECORDING_SIGNATURES
     )
     return SPEECH if is_mistyped else recognition_kind_of(version)
 

@@ -7,18 +7,18 @@ import zlib
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
-from pknd.formats.missing_text import Problem, missing_text
+from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
 
 class DocumentText(NamedTuple):
     """An extracted text, with the reason if some is missing."""
 
     text: str
-    problem: Problem | None = None
+    problem: ExtractionProblem | None = None
 
     @property
     def missing_text(self) -> str | None:
-        return missing_text(self.problem, in_part=bool(self.text))
+        return describe_missing_text(self.problem, in_part=bool(self.text))
 
 
 def _compress(text: str) -> bytes:
@@ -41,10 +41,10 @@ def queue_for_reading(db: sqlite3.Connection, *docs: int) -> None:
     db.executemany(statement, [(doc,) for doc in docs])
 
 
-def documents_failed_with(db: sqlite3.Connection, *problems: Problem) -> list[int]:
+def documents_failed_with(db: sqlite3.Connection, *problems: ExtractionProblem) -> list[int]:
     """List the documents that have one of some problems."""
     rows = db.execute("SELECT doc, problem FROM document_text WHERE problem IS NOT NULL")
-    return [doc for doc, problem in rows if Problem[problem] in problems]
+    return [doc for doc, problem in rows if ExtractionProblem[problem] in problems]
 
 
 def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> DocumentText | None:
@@ -53,14 +53,16 @@ def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> Do
     if row is None:
         return None
     text = zlib.decompressobj().decompress(row[0], max_bytes).decode(errors="ignore")
-    return DocumentText(text, Problem[row[1]] if row[1] else None)
+    return DocumentText(text, ExtractionProblem[row[1]] if row[1] else None)
 
 
-def extraction_problems(db: sqlite3.Connection, author: AuthorId) -> list[tuple[int, Problem, bool]]:
+def extraction_problems(
+    db: sqlite3.Connection, author: AuthorId
+) -> list[tuple[int, ExtractionProblem, bool]]:
     """List an author's documents that lack text, by row, newest first, with whether they have some."""
     rows = db.execute(
         "SELECT doc, problem, length(text) > ? FROM document_text CROSS JOIN record ON record.rowid = doc"
         " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",
         (len(_compress("")), author),
     )
-    return [(doc, Problem[problem], bool(has_text)) for doc, problem, has_text in rows]
+    return [(doc, ExtractionProblem[problem], bool(has_text)) for doc, problem, has_text in rows]

@@ -24,9 +24,9 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import visible_text
+from pknd.formats.html.conflict_frames import prepend_notice
 from pknd.formats.html.renderer import Renderer
-from pknd.formats.html.texts import WEB, cleaned
-from pknd.formats.html.wordings import with_remark
+from pknd.formats.html.sanitizer import EXTERNAL_URL, sanitize_html
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.embeds import EmbedLoader, RenderedText, assemble_html
 from pknd.library.links.resolved import Links, links_in
@@ -167,7 +167,7 @@ class SiteExport:
             file = Attachment(path, exported.name or exported.title, exported.media_type, exported.size)
         # The name that a person chose. The user's own name for them is private.
         author = self._view.names.get(exported.owner, "")
-        url = item.url if item.url and WEB.match(item.url) else None
+        url = item.url if item.url and EXTERNAL_URL.match(item.url) else None
         return SiteEntry(
             exported.path, exported.title, author, date, item.excerpt, exported.tags, item.lang, url, file
         )
@@ -203,8 +203,12 @@ class SiteExport:
         """Render an item of the site. Its links know no other items, so it embeds no others either."""
         cid = parse_cid(item_id)
         exported, source_text = self._items[cid][0], await self._write_or_read_content(cid, folder)
-        html = await renderer.text(source_text, exported.media_type, exported.title) if source_text else ""
-        html = with_remark(html, self._fetcher.version_warnings.get(exported.row, ""))
+        html = (
+            await renderer.render_text(source_text, exported.media_type, exported.title)
+            if source_text
+            else ""
+        )
+        html = prepend_notice(html, self._fetcher.version_warnings.get(exported.row, ""))
         return RenderedText(
             item_id,
             exported.title,
@@ -293,7 +297,7 @@ class SiteExport:
                 return self._inline_svg(self._items[cid][1])
             return site_root + quote(file.path)
 
-        return cleaned(links.rewrite_html(html), link_url, content_url)
+        return sanitize_html(links.rewrite_html(html), link_url, content_url)
 
     def _inline_svg(self, item: Item) -> str | None:
         """Inline another person's drawing. As a file of the site it could run scripts."""

@@ -11,7 +11,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from pkn_protocol import amounts
 from pkn_protocol.values import dataclass, value_class
-from pknd.formats.html.texts import text_style
+from pknd.formats.html.sanitizer import read_text_style_sheet
 from pknd.transfer.exporting.atom import format_timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, SlugAllocator
 from pknd.transfer.exporting.site.contents import Chapter, flatten_pages
@@ -95,7 +95,7 @@ class SiteRenderer:
         yield SEARCH_INDEX_FILE, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
         static = files(__package__) / "static"
         yield "search.js", (static / "search.js").read_bytes()
-        yield "style.css", (static / "style.css").read_bytes() + text_style()
+        yield "style.css", (static / "style.css").read_bytes() + read_text_style_sheet()
 
     def _render_lists(
         self, stem: str, title: str, entries: Sequence[SiteEntry]

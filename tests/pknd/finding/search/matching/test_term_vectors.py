@@ -18,7 +18,7 @@ from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.unread_documents import PendingDocument, apply_changes, compute_changes
 from pknd.finding.search.presenting.item_passages import select_passage
-from pknd.formats.capture.syntax.marks import seen_words
+from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.ingest import ingest
@@ -83,7 +83,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         assert isinstance(record.body, Item)
         rowid = ingest(db, record, now=NOW).rowid
         set_complete(db, rowid)
-        add_document(db, rowid, record, public=True, text=text_stems(record.body, text, seen_words))
+        add_document(db, rowid, record, public=True, text=text_stems(record.body, text, visible_words))
         held[record.id] = text
         unread.append(PendingDocument(rowid, record, True, True, True, False, text))
 

@@ -15,7 +15,7 @@ from pknd.finding.search.matching.unread_documents import (
     compute_changes,
     load_pending_documents,
 )
-from pknd.formats.capture.syntax.html import seen_text
+from pknd.formats.capture.syntax.html import searchable_text
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
@@ -61,7 +61,9 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
         rowid = ingest(db, record, now=NOW).rowid
         documents.append((rowid, record, text))
     expected_of = [
-        NewDocument(rowid, record, True, text_stems(record.body, seen_text(text, record.body.payload.type)))  # type: ignore[union-attr,arg-type]
+        NewDocument(
+            rowid, record, True, text_stems(record.body, searchable_text(text, record.body.payload.type))
+        )  # type: ignore[union-attr,arg-type]
         for rowid, record, text in documents
     ]
     for rowid, *_ in documents:

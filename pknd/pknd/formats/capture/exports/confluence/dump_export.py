@@ -10,56 +10,62 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from zipfile import ZipFile, ZipInfo
 
-from pknd.formats.capture.exports.confluence.elements import add, become
-from pknd.formats.capture.exports.confluence.entities import OTHER, Entities, Fields
-from pknd.formats.capture.exports.confluence.links import Targets, note_anchors
+from pknd.formats.capture.exports.confluence.elements import add_child, rewrite_element
+from pknd.formats.capture.exports.confluence.entities import OTHER_CLASS, EntityIndex, Fields
+from pknd.formats.capture.exports.confluence.links import LinkTargets, record_anchors
 from pknd.formats.capture.exports.confluence.space import (
     MAX_PAGE_BYTES,
     MAX_TAGS,
-    TITLE_CHARS,
+    MAX_TITLE_CHARS,
     Attachment,
     ConfluencePage,
-    arrange,
+    assign_paths,
 )
-from pknd.formats.capture.exports.confluence.storage import StorageConverter, fill_contents, parsed_storage
-from pknd.formats.capture.exports.confluence.tables import Tables
+from pknd.formats.capture.exports.confluence.storage_format import (
+    StorageConverter,
+    fill_table_of_contents,
+    parse_storage_format,
+)
+from pknd.formats.capture.exports.confluence.tables import TableReader
 from pknd.formats.capture.exports.confluence.writing import PageWriter
-from pknd.formats.capture.exports.conversion import STRAYS, ConversionOutput
+from pknd.formats.capture.exports.conversion import ORPHAN_FILES, ConversionOutput
 from pknd.formats.capture.exports.unpacked import open_export
-from pknd.formats.capture.exports.zips import head_of, visible_files
-from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.capture.exports.zips import read_entry_head, visible_files
+from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.html_markdown import Element
 
-_SHARE = "you can share each by itself"
-_RESTRICTED = OmissionKind(
-    "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE
+_SHARE_ADVICE = "you can share each by itself"
+_RESTRICTED_PAGES = OmissionKind(
+    "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE_ADVICE
 )
 _RESTRICTED_PARTS = OmissionKind(
     "restricted attachment or comment", "restricted attachments and comments", "left out"
 )
-_CLOSED = OmissionKind(
+_CLOSED_SPACE_PAGES = OmissionKind(
     "page of a personal or closed space",
     "pages of personal or closed spaces",
     "kept private",
     "export such a space by itself",
 )
-_UNCERTAIN = OmissionKind(
+_POSSIBLY_RESTRICTED = OmissionKind(
     "page that may be restricted",
     "pages that may be restricted",
     "kept private, because the export's table of restrictions is missing or not understood",
     "export the space again, or share each page by itself",
 )
-_NO_TEXT = OmissionKind(
+_PAGES_WITHOUT_TEXT = OmissionKind(
     "page without a text in the export", "pages without a text in the export", "imported empty"
 )
-_OTHERS = OmissionKind(
+_UNSUPPORTED_CONTENT = OmissionKind(
     "whiteboard, database or embed", "whiteboards, databases and embeds", "left out", "export each by itself"
 )
-_DRAFTS = OmissionKind("draft", "drafts", "kept private", _SHARE)
-_CHANGES = OmissionKind("unpublished change", "unpublished changes", "left out", "publish and export again")
+_DRAFTS = OmissionKind("draft", "drafts", "kept private", _SHARE_ADVICE)
+_UNPUBLISHED_CHANGES = OmissionKind(
+    "unpublished change", "unpublished changes", "left out", "publish and export again"
+)
 _TRASH = OmissionKind(
     "page or file in the trash",
     "pages and files in the trash",
@@ -67,72 +73,82 @@ _TRASH = OmissionKind(
     "delete any that an earlier import brought",
 )
 _TEMPLATES = OmissionKind("template", "templates", "left out")
-_LOST_FILES = OmissionKind(
+_MISSING_FILES = OmissionKind(
     "attachment",
     "attachments",
     "listed, but not in the export",
     "export the space again with its attachments",
 )
 _OLD_MARKUP = OmissionKind("page of Confluence 3", "pages of Confluence 3", "shown as wiki markup")
-_REASONS = {
-    _RESTRICTED: "it was restricted in Confluence",
-    _CLOSED: "its space in Confluence was not open to all",
-    _UNCERTAIN: "it may have been restricted in Confluence",
+_PRIVACY_REASONS = {
+    _RESTRICTED_PAGES: "it was restricted in Confluence",
+    _CLOSED_SPACE_PAGES: "its space in Confluence was not open to all",
+    _POSSIBLY_RESTRICTED: "it may have been restricted in Confluence",
     _DRAFTS: "it was a draft in Confluence",
 }
-_MACHINERY = re.compile(
+_INTERNAL_FILES = re.compile(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
 """Files that Confluence writes for itself. The report names all other files that no page has."""
-_TABLE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
+_TABLE_FILE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
 _TAG = re.compile(r"</?\w[^<>]*>")
-_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
-_DUMPS = (".xml", ".csv", ".csv.gz")
-_FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
+_LINK_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
+_DUMP_SUFFIXES = (".xml", ".csv", ".csv.gz")
+_ATTACHMENT_FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
 def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Confluence XML export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
-        entities, dump = Entities(spool, out), _dump_in(archive, out.name)
+    with (
+        open_export(path, out, needed_suffixes=_DUMP_SUFFIXES) as archive,
+        TemporaryFile(dir=out.folder) as spool,
+    ):
+        entities, dump = EntityIndex(spool, out), _find_xml_dump(archive, out.name)
         with archive.open(dump) as file:
-            yield from entities.read(file)
-        files = [one for one in visible_files(archive) if one is not dump]
-        yield from _write(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
+            yield from entities.read_xml(file)
+        files = [entry for entry in visible_files(archive) if entry is not dump]
+        yield from _write_site(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
 
 
 def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write a Confluence CSV export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
-        entities, files = Entities(spool, out), visible_files(archive)
-        tables = Tables(archive, files, entities, out.name)
+    with (
+        open_export(path, out, needed_suffixes=_DUMP_SUFFIXES) as archive,
+        TemporaryFile(dir=out.folder) as spool,
+    ):
+        entities, files = EntityIndex(spool, out), visible_files(archive)
+        tables = TableReader(archive, files, entities, out.name)
         yield from tables.read()
-        for number, page in entities.of["Page"].items():
+        for page_id, page in entities.by_class["Page"].items():
             # A table that is cut between two rows looks complete.
-            if _status(page) == "current" and number not in entities.of["BodyContent"]:
-                out.omissions.add(_NO_TEXT, page.get("title", ""))
-        files = [one for one in files if not _TABLE.fullmatch(one.filename.removeprefix(tables.top))]
-        yield from _write(archive, files, tables.top, entities, out)
+            if _status(page) == "current" and page_id not in entities.by_class["BodyContent"]:
+                out.omissions.add(_PAGES_WITHOUT_TEXT, page.get("title", ""))
+        files = [
+            entry for entry in files if not _TABLE_FILE.fullmatch(entry.filename.removeprefix(tables.folder))
+        ]
+        yield from _write_site(archive, files, tables.folder, entities, out)
 
 
-def _write(
-    archive: ZipFile, files: list[ZipInfo], top: str, entities: Entities, out: ConversionOutput
+def _write_site(
+    archive: ZipFile, files: list[ZipInfo], top: str, entities: EntityIndex, out: ConversionOutput
 ) -> Iterator[int]:
     site = _Site(entities, out)
-    site.attach(files, top)
-    pages = arrange(site.pages.values(), out)
+    site.add_attachments(files, top)
+    pages = assign_paths(site.pages.values(), out)
     writer = PageWriter(pages, out.former_addresses, out)
     for page in pages:
         # A link may name an anchor of a later page.
-        site.body_of(page, writer.targets, Omissions())
+        site.convert_body(page, writer.targets, Omissions())
         yield 0
-    yield from writer.write(archive, lambda page: site.body_of(page, writer.targets, out.omissions))
+    yield from writer.write(archive, lambda page: site.convert_body(page, writer.targets, out.omissions))
 
 
-def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
-    files = [one for one in visible_files(archive) if not _FILE.search(one.filename)]
-    for entry in sorted(files, key=lambda one: (not one.filename.endswith("entities.xml"), -one.file_size)):
-        if "<hibernate-generic" in head_of(archive, entry):
+def _find_xml_dump(archive: ZipFile, name: str) -> ZipInfo:
+    files = [entry for entry in visible_files(archive) if not _ATTACHMENT_FILE.search(entry.filename)]
+    for entry in sorted(
+        files, key=lambda entry: (not entry.filename.endswith("entities.xml"), -entry.file_size)
+    ):
+        if "<hibernate-generic" in read_entry_head(archive, entry):
             return entry
     raise CaptureError("damaged", f"{name} is damaged: it has no readable entities.xml", "export it again")
 
@@ -140,251 +156,294 @@ def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
 class _Site:
     """Confluence pages built from the objects of a dump, sorted by their position among siblings."""
 
-    def __init__(self, entities: Entities, out: ConversionOutput) -> None:
-        self._entities, self._out, of = entities, out, entities.of
-        self._fields = of[OTHER] | of["Page"] | of["Folder"] | of["BlogPost"]
+    def __init__(self, entities: EntityIndex, out: ConversionOutput) -> None:
+        self._entities, self._out, by_class = entities, out, entities.by_class
+        self._page_fields = (
+            by_class[OTHER_CLASS] | by_class["Page"] | by_class["Folder"] | by_class["BlogPost"]
+        )
         self._parents = {
-            child: number
-            for number, one in self._fields.items()
-            for child in (one.get("children") or one.get("childrens", "")).split()
-        } | {number: one["parent"] for number, one in self._fields.items() if "parent" in one}
-        self._locked = set(self._restricted())
-        self._closed = self._closed_spaces()
-        self._hidden: dict[str, OmissionKind | None] = {}
-        self.pages = {page.id: page for page in self._pages()}
+            child: object_id
+            for object_id, fields in self._page_fields.items()
+            for child in (fields.get("children") or fields.get("childrens", "")).split()
+        } | {
+            object_id: fields["parent"]
+            for object_id, fields in self._page_fields.items()
+            if "parent" in fields
+        }
+        self._restricted_ids = set(self._find_restricted_ids())
+        self._closed_space_ids = self._find_closed_spaces()
+        self._hiding_reasons: dict[str, OmissionKind | None] = {}
+        self.pages = {page.id: page for page in self._build_pages()}
         for page in self.pages.values():
             page.parent = self.pages.get(self._parents.get(page.id, ""))
-        for one in of["Labelling"].values():
-            label, labelled = (
-                of["Label"].get(one.get("label", ""), {}),
-                self.pages.get(one.get("content", "")),
+        for fields in by_class["Labelling"].values():
+            label, labelled_page = (
+                by_class["Label"].get(fields.get("label", ""), {}),
+                self.pages.get(fields.get("content", "")),
             )
             # Labels of the namespace "my" are personal.
-            if labelled and "name" in label and label.get("namespace", "global") == "global":
-                labelled.labels.append(label["name"])
-        self._people = self._names()
+            if labelled_page and "name" in label and label.get("namespace", "global") == "global":
+                labelled_page.labels.append(label["name"])
+        self._user_names = self._collect_user_names()
         owners = {
-            at: number
-            for number, one in of["Comment"].items()
-            for at in one.get("contentProperties", "").split()
+            property_id: object_id
+            for object_id, comment in by_class["Comment"].items()
+            for property_id in comment.get("contentProperties", "").split()
         }
-        self._passages = {
-            one.get("content") or owners.get(at): one.get("stringValue")
-            for at, one in of["ContentProperty"].items()
+        self._quoted_passages = {
+            content_property.get("content") or owners.get(property_id): content_property.get("stringValue")
+            for property_id, content_property in by_class["ContentProperty"].items()
         }
         self._comments = defaultdict[str, list[tuple[str, Fields]]](list)
-        for number, one in sorted(of["Comment"].items(), key=lambda pair: pair[1].get("creationDate", "")):
-            owner = one.get("containerContent") or one.get("owner") or one.get("page", "")
-            if number in self._locked:
-                out.omissions.add(_RESTRICTED_PARTS, self._fields.get(owner, {}).get("title", ""))
-            elif _status(one) == "current":
-                self._comments[owner].append((number, one))
-        for one in (
-            *of["Draft"].values(),
+        for object_id, fields in sorted(
+            by_class["Comment"].items(), key=lambda pair: pair[1].get("creationDate", "")
+        ):
+            owner = fields.get("containerContent") or fields.get("owner") or fields.get("page", "")
+            if object_id in self._restricted_ids:
+                out.omissions.add(_RESTRICTED_PARTS, self._page_fields.get(owner, {}).get("title", ""))
+            elif _status(fields) == "current":
+                self._comments[owner].append((object_id, fields))
+        for fields in (
+            *by_class["Draft"].values(),
             *(
-                self._fields.get(one["of"], {})
-                for number, one in of["Changes"].items()
-                if self._differs(number, one)
+                self._page_fields.get(draft["of"], {})
+                for object_id, draft in by_class["Changes"].items()
+                if self._has_draft_changes(object_id, draft)
             ),
         ):
-            out.omissions.add(_CHANGES, one.get("title", ""))
-        for one in of["PageTemplate"].values():
-            out.omissions.add(_TEMPLATES, one.get("name", ""))
+            out.omissions.add(_UNPUBLISHED_CHANGES, fields.get("title", ""))
+        for fields in by_class["PageTemplate"].values():
+            out.omissions.add(_TEMPLATES, fields.get("name", ""))
 
-    def _differs(self, number: str, draft: Fields) -> bool:
+    def _has_draft_changes(self, draft_id: str, draft: Fields) -> bool:
         """Tell whether a draft has other words or targets than its page. Cloud keeps one for every page."""
 
-        def said(number: str, fields: Fields) -> tuple[str | None, str, list[str]]:
-            text = self._entities.body(number, fields)[0]
+        def comparable_content(page_id: str, fields: Fields) -> tuple[str | None, str, list[str]]:
+            text = self._entities.read_body(page_id, fields)[0]
             return (
                 fields.get("title"),
                 "".join(unescape(_TAG.sub("", text)).split()),
-                _TARGET.findall(text),
+                _LINK_TARGET.findall(text),
             )
 
-        return said(number, draft) != said(draft["of"], self._fields.get(draft["of"], {}))
+        return comparable_content(draft_id, draft) != comparable_content(
+            draft["of"], self._page_fields.get(draft["of"], {})
+        )
 
-    def _pages(self) -> Iterator[ConfluencePage]:
-        spaces, omissions = self._entities.of["Space"], self._out.omissions
-        has_several = len({one["space"] for one in self._fields.values() if "space" in one}) > 1
+    def _build_pages(self) -> Iterator[ConfluencePage]:
+        spaces, omissions = self._entities.by_class["Space"], self._out.omissions
+        has_several_spaces = (
+            len({fields["space"] for fields in self._page_fields.values() if "space" in fields}) > 1
+        )
         parents = set(self._parents.values())
-        for number, one in sorted(self._fields.items(), key=lambda pair: _rank(pair[1])):
-            space, title, status = spaces.get(one.get("space", ""), {}), one.get("title", ""), _status(one)
+        for page_id, fields in sorted(self._page_fields.items(), key=lambda pair: _page_sort_key(pair[1])):
+            space, title, status = (
+                spaces.get(fields.get("space", ""), {}),
+                fields.get("title", ""),
+                _status(fields),
+            )
             if status in ("deleted", "trashed"):
                 omissions.add(_TRASH, title)
                 continue
-            if number in self._entities.of[OTHER]:
-                omissions.add(_OTHERS, title)
-                if number not in parents:
+            if page_id in self._entities.by_class[OTHER_CLASS]:
+                omissions.add(_UNSUPPORTED_CONTENT, title)
+                if page_id not in parents:
                     continue
-            if status == "draft" and not title and not self._entities.body(number, one)[0]:
+            if status == "draft" and not title and not self._entities.read_body(page_id, fields)[0]:
                 continue
-            page = ConfluencePage(number, space.get("key", ""), title[:TITLE_CHARS] or "Untitled")
-            page.is_home, page.created = space.get("homePage") == number, _moment(one)
+            page = ConfluencePage(page_id, space.get("key", ""), title[:MAX_TITLE_CHARS] or "Untitled")
+            page.is_home, page.created = space.get("homePage") == page_id, _creation_time(fields)
             section = (
-                "Blog" if number in self._entities.of["BlogPost"] else "Archive" * (status == "archived")
+                "Blog"
+                if page_id in self._entities.by_class["BlogPost"]
+                else "Archive" * (status == "archived")
             )
-            page.section = tuple(filter(None, ((space.get("name") or page.space) * has_several, section)))
-            is_closed = has_several and one.get("space") in self._closed
-            if kind := _CLOSED if is_closed else self._why_hidden(number):
-                page.private = _REASONS[kind]
+            page.section = tuple(
+                filter(None, ((space.get("name") or page.space) * has_several_spaces, section))
+            )
+            is_closed = has_several_spaces and fields.get("space") in self._closed_space_ids
+            if kind := _CLOSED_SPACE_PAGES if is_closed else self._why_hidden(page_id):
+                page.private_reason = _PRIVACY_REASONS[kind]
                 omissions.add(kind, page.title)
             yield page
 
-    def _restricted(self) -> Iterator[str]:
+    def _find_restricted_ids(self) -> Iterator[str]:
         """Yield the ids of the pages, attachments and comments that have a view restriction.
 
         An object whose permission set is missing from the export also counts as restricted.
         """
-        of = self._entities.of
-        rules = of["ContentPermissionSet"]
-        viewed = {
-            one.get("owningSet")
-            for one in of["ContentPermission"].values()
-            if one.get("type", "").lower() == "view"
+        by_class = self._entities.by_class
+        rules = by_class["ContentPermissionSet"]
+        view_rule_ids = {
+            permission.get("owningSet")
+            for permission in by_class["ContentPermission"].values()
+            if permission.get("type", "").lower() == "view"
         }
         edit_only_ids = {
-            number for number, one in rules.items() if one.get("type", "").lower() in ("edit", "share")
-        } - viewed
+            object_id
+            for object_id, rule in rules.items()
+            if rule.get("type", "").lower() in ("edit", "share")
+        } - view_rule_ids
         yield from (
-            one.get("owningContent", "") for number, one in rules.items() if number not in edit_only_ids
+            rule.get("owningContent", "")
+            for object_id, rule in rules.items()
+            if object_id not in edit_only_ids
         )
-        for number, one in (self._fields | of["Attachment"] | of["Comment"]).items():
-            if not edit_only_ids.issuperset(one.get("contentPermissionSets", "").split()):
-                yield number
+        for object_id, fields in (self._page_fields | by_class["Attachment"] | by_class["Comment"]).items():
+            if not edit_only_ids.issuperset(fields.get("contentPermissionSets", "").split()):
+                yield object_id
 
-    def _closed_spaces(self) -> set[str | None]:
+    def _find_closed_spaces(self) -> set[str | None]:
         """Return the ids of personal spaces, and of spaces that not all users may read."""
-        is_open = defaultdict[str | None, bool](bool)
-        for one in self._entities.of["SpacePermission"].values():
-            if one.get("type") == "VIEWSPACE":
-                is_for_all = one.keys().isdisjoint(("group", "userSubject", "userName"))
-                is_open[one.get("space")] |= is_for_all or bool(
-                    re.match("(confluence-)?users", one.get("group", ""))
+        open_by_space = defaultdict[str | None, bool](bool)
+        for permission in self._entities.by_class["SpacePermission"].values():
+            if permission.get("type") == "VIEWSPACE":
+                is_for_all = permission.keys().isdisjoint(("group", "userSubject", "userName"))
+                open_by_space[permission.get("space")] |= is_for_all or bool(
+                    re.match("(confluence-)?users", permission.get("group", ""))
                 )
-        return {number for number, opened in is_open.items() if not opened} | {
-            number
-            for number, one in self._entities.of["Space"].items()
-            if one.get("spaceType") == "personal" or one.get("key", "").startswith("~")
+        return {space_id for space_id, is_open in open_by_space.items() if not is_open} | {
+            space_id
+            for space_id, space in self._entities.by_class["Space"].items()
+            if space.get("spaceType") == "personal" or space.get("key", "").startswith("~")
         }
 
-    def _why_hidden(self, number: str) -> OmissionKind | None:
-        """Return why Confluence hid the page with the id `number` (draft or restricted), or None if visible.
+    def _why_hidden(self, page_id: str) -> OmissionKind | None:
+        """Return why Confluence hid the page with the id `page_id` (draft or restricted), or None if visible.
 
         A page below a hidden page is hidden too.
         """
-        if not self._entities.has_restrictions:
-            return _UNCERTAIN
-        line: dict[str, None] = {}
-        while number and number not in self._hidden and number not in line:
-            line[number] = None
-            number = self._parents.get(number, "")
-        is_loop_locked = number in line and not self._locked.isdisjoint(line)
-        kind = _RESTRICTED if is_loop_locked else self._hidden.get(number)
-        for one in reversed(line):
-            if _status(self._fields.get(one, {})) not in ("current", "archived", "deleted", "trashed"):
+        if not self._entities.knows_restrictions:
+            return _POSSIBLY_RESTRICTED
+        ancestors: dict[str, None] = {}
+        while page_id and page_id not in self._hiding_reasons and page_id not in ancestors:
+            ancestors[page_id] = None
+            page_id = self._parents.get(page_id, "")
+        is_restricted_cycle = page_id in ancestors and not self._restricted_ids.isdisjoint(ancestors)
+        kind = _RESTRICTED_PAGES if is_restricted_cycle else self._hiding_reasons.get(page_id)
+        for ancestor_id in reversed(ancestors):
+            if _status(self._page_fields.get(ancestor_id, {})) not in (
+                "current",
+                "archived",
+                "deleted",
+                "trashed",
+            ):
                 kind = _DRAFTS
-            elif one in self._locked:
-                kind = _RESTRICTED
-            self._hidden[one] = kind
+            elif ancestor_id in self._restricted_ids:
+                kind = _RESTRICTED_PAGES
+            self._hiding_reasons[ancestor_id] = kind
         return kind
 
-    def _names(self) -> dict[str, str]:
-        of = self._entities.of
-        full = {one.get("name"): one.get("displayName") for one in of["InternalUser"].values()}
+    def _collect_user_names(self) -> dict[str, str]:
+        by_class = self._entities.by_class
+        display_names = {
+            user.get("name"): user.get("displayName") for user in by_class["InternalUser"].values()
+        }
         return {
             # Cloud has only the mail address, which readers did not see.
-            key: full.get(one["name"]) or one["name"].partition("@")[0]
-            for number, one in of["ConfluenceUserImpl"].items()
-            for key in (number, one.get("atlassianAccountId", number))
-            if "name" in one
+            key: display_names.get(user["name"]) or user["name"].partition("@")[0]
+            for user_id, user in by_class["ConfluenceUserImpl"].items()
+            for key in (user_id, user.get("atlassianAccountId", user_id))
+            if "name" in user
         }
 
-    def attach(self, entries: list[ZipInfo], top: str) -> None:
+    def add_attachments(self, entries: list[ZipInfo], top: str) -> None:
         """Add each attachment to its Confluence page. `entries` are the files in the export's zip.
 
         `top` is the dump's folder in it. Of several versions of an attachment, the current one is used.
         """
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:
-            if entry.filename.startswith(top) and (found := _FILE.search(entry.filename)):
-                files[found[2]][int((found[3] or "0")[:9])] = entry
-            elif not _MACHINERY.fullmatch(entry.filename.removeprefix(top)):
-                self._out.omissions.add(STRAYS, entry.filename)
-        owners = {file: at for at, one in self._fields.items() for file in one.get("attachments", "").split()}
-        for number, one in self._entities.of["Attachment"].items():
-            name = one.get("title") or one.get("fileName") or number
-            page = self.pages.get(one.get("containerContent") or one.get("content") or owners.get(number, ""))
+            if entry.filename.startswith(top) and (match := _ATTACHMENT_FILE.search(entry.filename)):
+                files[match[2]][int((match[3] or "0")[:9])] = entry
+            elif not _INTERNAL_FILES.fullmatch(entry.filename.removeprefix(top)):
+                self._out.omissions.add(ORPHAN_FILES, entry.filename)
+        owners = {
+            file: page_id
+            for page_id, fields in self._page_fields.items()
+            for file in fields.get("attachments", "").split()
+        }
+        for attachment_id, fields in self._entities.by_class["Attachment"].items():
+            name = fields.get("title") or fields.get("fileName") or attachment_id
+            page = self.pages.get(
+                fields.get("containerContent") or fields.get("content") or owners.get(attachment_id, "")
+            )
             if page is None:
                 continue
-            if number in self._locked and not page.private:
+            if attachment_id in self._restricted_ids and not page.private_reason:
                 self._out.omissions.add(_RESTRICTED_PARTS, name)
-            elif _status(one) not in ("current", "archived") and not (
-                page.private and _status(one) == "draft"
+            elif _status(fields) not in ("current", "archived") and not (
+                page.private_reason and _status(fields) == "draft"
             ):
-                self._out.omissions.add(_CHANGES if _status(one) == "draft" else _TRASH, name)
+                self._out.omissions.add(_UNPUBLISHED_CHANGES if _status(fields) == "draft" else _TRASH, name)
             elif name.startswith("~") and name.endswith(".tmp"):  # The autosave of draw.io.
-                self._out.omissions.add(_CHANGES, name)
-            elif versions := files.get(number):
-                stated = _number(one.get("version") or one.get("attachmentVersion"))
+                self._out.omissions.add(_UNPUBLISHED_CHANGES, name)
+            elif versions := files.get(attachment_id):
+                current_version = _parse_number(fields.get("version") or fields.get("attachmentVersion"))
                 page.attachments.append(
-                    Attachment(number, name, versions.get(stated) or versions[max(versions)], page)
+                    Attachment(
+                        attachment_id, name, versions.get(current_version) or versions[max(versions)], page
+                    )
                 )
             else:
-                self._out.omissions.add(_LOST_FILES, name)
+                self._out.omissions.add(_MISSING_FILES, name)
 
-    def body_of(self, page: ConfluencePage, targets: Targets, omissions: Omissions) -> Element:
+    def convert_body(self, page: ConfluencePage, targets: LinkTargets, omissions: Omissions) -> Element:
         """Convert the text and the comments of a Confluence page to plain HTML.
 
         `targets` resolves links to other pages. `omissions` collects lost content for the import's report.
         """
         self._check_size(page)
-        converter = StorageConverter(page, targets, self._people, omissions)
-        body = self._parsed(page.id, self._fields[page.id], page, omissions)
+        converter = StorageConverter(page, targets, self._user_names, omissions)
+        body = self._parse_body(page.id, self._page_fields[page.id], page, omissions)
         converter.convert(body)
-        fill_contents(body)
+        fill_table_of_contents(body)
         if comments := self._comments.get(page.id):
-            add(body, "h2", "Comments")
-        for number, one in comments or ():
-            comment, name = add(body, "blockquote"), self._people.get(one.get("creator", ""))
-            byline = filter(None, (name or one.get("creatorName"), one.get("creationDate", "")[:10]))
-            add(add(comment, "p"), "b", ", ".join(byline))
-            if passage := self._passages.get(number):
-                add(comment, "p", f"On “{passage}”:")
-            comment.append(become(self._parsed(number, one, page, omissions), "div"))
+            add_child(body, "h2", "Comments")
+        for comment_id, fields in comments or ():
+            comment, name = add_child(body, "blockquote"), self._user_names.get(fields.get("creator", ""))
+            byline = filter(None, (name or fields.get("creatorName"), fields.get("creationDate", "")[:10]))
+            add_child(add_child(comment, "p"), "b", ", ".join(byline))
+            if passage := self._quoted_passages.get(comment_id):
+                add_child(comment, "p", f"On “{passage}”:")
+            comment.append(rewrite_element(self._parse_body(comment_id, fields, page, omissions), "div"))
             converter.convert(comment)
-        note_anchors(page, body)
+        record_anchors(page, body)
         return body
 
     def _check_size(self, page: ConfluencePage) -> None:
         size = tags = 0
-        for number, fields in ((page.id, self._fields[page.id]), *self._comments.get(page.id, ())):
-            text = self._entities.body(number, fields)[0]
+        for object_id, fields in ((page.id, self._page_fields[page.id]), *self._comments.get(page.id, ())):
+            text = self._entities.read_body(object_id, fields)[0]
             size, tags = size + len(text), tags + text.count("<") + 1
             if size > MAX_PAGE_BYTES or tags > MAX_TAGS:
                 problem = f'the page "{page.title}" in {self._out.name} is too large'
                 raise CaptureError("too-large", problem, "split it and export again")
 
-    def _parsed(self, number: str, fields: Fields, page: ConfluencePage, omissions: Omissions) -> Element:
-        text, is_markup = self._entities.body(number, fields)
+    def _parse_body(
+        self, object_id: str, fields: Fields, page: ConfluencePage, omissions: Omissions
+    ) -> Element:
+        text, is_markup = self._entities.read_body(object_id, fields)
         if is_markup and text:
             omissions.add(_OLD_MARKUP, page.title)
-        return parsed_storage(f"<pre>{html.escape(text)}</pre>" if is_markup else text)
+        return parse_storage_format(f"<pre>{html.escape(text)}</pre>" if is_markup else text)
 
 
 def _status(fields: Fields) -> str:
     return fields.get("contentStatus", "current").lower()
 
 
-def _number(text: str | None) -> int:
+def _parse_number(text: str | None) -> int:
     return int(text) if text and re.fullmatch("-?[0-9]{1,18}", text) else 2**63
 
 
-def _rank(fields: Fields) -> tuple[int, list[str]]:
+def _page_sort_key(fields: Fields) -> tuple[int, list[str]]:
     """Return a page's sort key for Confluence's order: by position, then by title in natural sort order."""
     parts = re.split(r"([0-9]+)", fields.get("title", "").casefold())
-    return _number(fields.get("position")), [one.zfill(12) if one.isdigit() else one for one in parts]
+    return _parse_number(fields.get("position")), [
+        part.zfill(12) if part.isdigit() else part for part in parts
+    ]
 
 
-def _moment(fields: Fields) -> int | None:
-    return moment_of(fields.get("creationDate", "")[:19].replace(" ", "T") + "Z")
+def _creation_time(fields: Fields) -> int | None:
+    return parse_date(fields.get("creationDate", "")[:19].replace(" ", "T") + "Z")

@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 
 from pknd.formats.capture.omissions import OmissionKind
-from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
+from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 
-MACROS = OmissionKind("macro without a counterpart", "macros without a counterpart", "only the text is kept")
-PICTURES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", ".avif")
+UNSUPPORTED_MACROS = OmissionKind(
+    "macro without a counterpart", "macros without a counterpart", "only the text is kept"
+)
+PICTURE_SUFFIXES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", ".avif")
 CALLOUTS = {"info": "info", "information": "info", "tip": "tip", "note": "caution", "warning": "warning"}
 """pkn's callout type for each Confluence macro. Confluence's "note" is yellow, so it maps to "caution"."""
 _EMOTICONS = {
@@ -33,7 +35,7 @@ _EMOTICONS = {
 }
 
 
-def become(element: Element, tag: str, text: str | None = None, **attributes: str) -> Element:
+def rewrite_element(element: Element, tag: str, text: str | None = None, **attributes: str) -> Element:
     """Turn an HTML element into a `tag` element with only the given attributes, in place, and return it.
 
     If `text` is given, it replaces the element's text and children.
@@ -41,37 +43,37 @@ def become(element: Element, tag: str, text: str | None = None, **attributes: st
     element.tag = tag
     if text is not None:
         element.clear(keep_tail=True)
-        element.text = CONTROLS.sub(" ", text)
+        element.text = CONTROL_CHARS.sub(" ", text)
     element.attrib.clear()
     for name, value in attributes.items():
-        element.set(name.replace("_", "-"), CONTROLS.sub(" ", value))
+        element.set(name.replace("_", "-"), CONTROL_CHARS.sub(" ", value))
     return element
 
 
-def add(parent: Element, tag: str, text: str = "", **attributes: str) -> Element:
-    child = become(parent.makeelement(tag), tag, text, **attributes)
+def add_child(parent: Element, tag: str, text: str = "", **attributes: str) -> Element:
+    child = rewrite_element(parent.makeelement(tag), tag, text, **attributes)
     parent.append(child)
     return child
 
 
-def add_box(entry: Element, *, is_checked: bool) -> None:
+def add_checkbox(list_item: Element, *, is_checked: bool) -> None:
     """Insert a checkbox at the start of an HTML list item, which turns the item into a task."""
-    box = entry.makeelement("input", type="checkbox", **({"checked": ""} if is_checked else {}))
-    box.tail, entry.text = entry.text, None
-    entry.insert(0, box)
+    box = list_item.makeelement("input", type="checkbox", **({"checked": ""} if is_checked else {}))
+    box.tail, list_item.text = list_item.text, None
+    list_item.insert(0, box)
 
 
-def words(element: Element | None) -> str:
+def element_text(element: Element | None) -> str:
     return "" if element is None else " ".join("".join(element.itertext()).split())
 
 
-def emoji(code: str | None, name: str | None, otherwise: str | None) -> str:
-    """Convert a Confluence emoticon to an emoji. Return the text `otherwise` for an unknown emoticon.
+def to_emoji(code: str | None, name: str | None, fallback: str | None) -> str:
+    """Convert a Confluence emoticon to an emoji. Return the text `fallback` for an unknown emoticon.
 
     `code` has code points in hex, such as "1f44d-1f3fb". Older Confluence versions give only a `name`.
     """
     if code and re.fullmatch(r"(?:1?[0-9a-f]{4}|[0-9a-f]{2})(?:-1?[0-9a-f]{4}){0,12}", code):
-        return "".join(chr(int(one, 16)) for one in code.split("-"))
-    if name == "blue-star" and otherwise:  # Confluence Cloud's name for any unnamed emoji.
-        return otherwise
-    return _EMOTICONS.get(name or "", "⭐" if (name or "").endswith("-star") else otherwise or "")
+        return "".join(chr(int(code_point, 16)) for code_point in code.split("-"))
+    if name == "blue-star" and fallback:  # Confluence Cloud's name for any unnamed emoji.
+        return fallback
+    return _EMOTICONS.get(name or "", "⭐" if (name or "").endswith("-star") else fallback or "")

@@ -14,43 +14,43 @@ from zipfile import ZipFile, ZipInfo
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
-    MACROS,
-    add,
-    add_box,
-    become,
-    emoji,
-    words,
+    UNSUPPORTED_MACROS,
+    add_checkbox,
+    add_child,
+    element_text,
+    rewrite_element,
+    to_emoji,
 )
-from pknd.formats.capture.exports.confluence.links import note_anchors
+from pknd.formats.capture.exports.confluence.links import record_anchors
 from pknd.formats.capture.exports.confluence.space import (
     MAX_PAGE_BYTES,
     MAX_TAGS,
-    TITLE_CHARS,
+    MAX_TITLE_CHARS,
     Attachment,
     ConfluencePage,
-    arrange,
+    assign_paths,
 )
 from pknd.formats.capture.exports.confluence.writing import PageWriter
-from pknd.formats.capture.exports.conversion import STRAYS, ConversionOutput
+from pknd.formats.capture.exports.conversion import ORPHAN_FILES, ConversionOutput
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import read_entry, visible_files
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import CaptureError
-from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element, parsed_html
+from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element, parsed_html
 
-_ID = re.compile(r"(?:.*_)?(\d+)\.html?")
-_FILE = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
-_SCAFFOLDING = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
-_LOST_PAGES = OmissionKind("page", "pages", "listed, but not in the export", "export the space again")
+_PAGE_FILE = re.compile(r"(?:.*_)?(\d+)\.html?")
+_ATTACHMENT_FILE = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
+_INTERNAL_FILES = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
+_MISSING_PAGES = OmissionKind("page", "pages", "listed, but not in the export", "export the space again")
 _DATE = re.compile(r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?), (\d{4})")
-_CONTROLS_OF_MACROS = frozenset(
+_MACRO_CONTROL_CLASSES = frozenset(
     {
         *("aui-icon", "icon", "hidden", "userLogoLink", "expand-control", "plugin_attachments_container"),
         *("label-details", "labels-edit-container", "issue-placeholder", "refresh-action-group"),
         "page-metadata",
     }
 )
-_LIVE_MACROS = {
+_DYNAMIC_MACROS = {
     "confluence-jim-macro": "jira",
     "content-by-label": "contentbylabel",
     "recently-updated": "recently-updated",
@@ -61,10 +61,10 @@ _LIVE_MACROS = {
     "labels-section-content": "labels",
     "ap-container": "app",
 }
-_DRAWN = (
+_MACRO_OUTPUT_XPATH = (
     "descendant::*[@class and not(self::td or self::th) or @data-macro-name or self::img or self::iframe]"
 )
-_KEPT_MACROS = (*CALLOUTS, "code", "noformat", "panel", "expand", "toc", "status", "anchor", "children")
+_SUPPORTED_MACROS = (*CALLOUTS, "code", "noformat", "panel", "expand", "toc", "status", "anchor", "children")
 
 
 def convert_confluence_html(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -72,13 +72,13 @@ def convert_confluence_html(path: Path, out: ConversionOutput) -> Generator[int,
     with open_export(path, out) as archive:
         reader = _HtmlExportReader(archive, out)
         yield from reader.read()
-        pages = arrange(reader.pages(), out)
-        out.remarks.append(
+        pages = assign_paths(reader.build_page_tree(), out)
+        out.notices.append(
             "an HTML export does not mark restricted pages, so all its pages get the same readers; "
             "the CSV and XML exports mark them"
         )
-        writer = PageWriter(pages, [*out.former_addresses, *reader.addresses()], out)
-        yield from writer.write(archive, reader.body_of)
+        writer = PageWriter(pages, [*out.former_addresses, *reader.base_urls()], out)
+        yield from writer.write(archive, reader.convert_body)
 
 
 class _HtmlExportReader:
@@ -86,199 +86,212 @@ class _HtmlExportReader:
 
     def __init__(self, archive: ZipFile, out: ConversionOutput) -> None:
         self._archive, self._out = archive, out
-        self._entries = {unquote(one.filename): one for one in visible_files(archive)}
+        self._entries = {unquote(entry.filename): entry for entry in visible_files(archive)}
         self._pages: dict[str, ConfluencePage] = {}
-        self._names: dict[ConfluencePage, str] = {}
+        self._file_names: dict[ConfluencePage, str] = {}
         self._parents: dict[str, str] = {}
-        self._listed: dict[str, str] = {}
-        self._keys: dict[str, str] = {}
-        self._shown_names: dict[str, str] = {}
-        self._addresses = Counter[str]()
+        self._indexed_pages: dict[str, str] = {}
+        self._space_keys: dict[str, str] = {}
+        self._attachment_names: dict[str, str] = {}
+        self._base_url_counts = Counter[str]()
 
     def read(self) -> Generator[int, None, None]:
         names = [name for name in self._entries if name.endswith(".html") and "attachments/" not in name]
         for name in sorted(names, key=lambda name: not _is_index(name)):
-            root = self._parsed(self._entries[name])
-            is_own = name in self._listed or root.find(".//*[@id='title-text']") is not None
-            if is_own and _is_index(name):
+            root = self._parse_entry(self._entries[name])
+            is_confluence_page = (
+                name in self._indexed_pages or root.find(".//*[@id='title-text']") is not None
+            )
+            if is_confluence_page and _is_index(name):
                 self._read_index(name, root)
-            elif is_own:
+            elif is_confluence_page:
                 self._read_page(name, root)
             yield 0
-        for name in (name for name in self._listed if name not in self._pages):
-            self._out.omissions.add(_LOST_PAGES, name)
+        for name in (name for name in self._indexed_pages if name not in self._pages):
+            self._out.omissions.add(_MISSING_PAGES, name)
         by_id = {(posixpath.dirname(name), page.id): page for name, page in self._pages.items()}
         for name, entry in self._entries.items():
-            found = _FILE.search(name)
-            if found and (page := by_id.get((name[: found.start()].rstrip("/"), found[1]))):
-                shown = self._shown_names.get(found[2]) or posixpath.basename(name)
-                page.attachments.append(Attachment(found[2], shown, entry, page))
-            elif name not in self._pages and not _SCAFFOLDING.search(name):
-                self._out.omissions.add(STRAYS, name)
+            match = _ATTACHMENT_FILE.search(name)
+            if match and (page := by_id.get((name[: match.start()].rstrip("/"), match[1]))):
+                display_name = self._attachment_names.get(match[2]) or posixpath.basename(name)
+                page.attachments.append(Attachment(match[2], display_name, entry, page))
+            elif name not in self._pages and not _INTERNAL_FILES.search(name):
+                self._out.omissions.add(ORPHAN_FILES, name)
 
-    def pages(self) -> list[ConfluencePage]:
+    def build_page_tree(self) -> list[ConfluencePage]:
         """Set each page's parent, and return the pages in the order of `index.html`."""
         for name, page in self._pages.items():
-            above = self._parents.get(name, "")
-            page.parent = self._pages.get(above) or self._pages.get(self._parents.get(above, ""))
-            if len(self._keys) > 1:
+            parent_name = self._parents.get(name, "")
+            page.parent = self._pages.get(parent_name) or self._pages.get(self._parents.get(parent_name, ""))
+            if len(self._space_keys) > 1:
                 page.section = (page.space,)
-        pages = [self._pages[name] for name in self._listed | self._pages if name in self._pages]
-        roots = [one for one in pages if one.parent is None]
-        if roots and not any(one.is_home for one in roots):
+        pages = [self._pages[name] for name in self._indexed_pages | self._pages if name in self._pages]
+        roots = [page for page in pages if page.parent is None]
+        if roots and not any(root.is_home for root in roots):
             roots[0].is_home = len(roots) == 1 and len(pages) > 1
         return pages
 
-    def addresses(self) -> list[str]:
+    def base_urls(self) -> list[str]:
         """Return the URL at which the Confluence wiki ran, as a list of one, or [] if it is unknown.
 
         The URL is the most frequent `data-base-url` attribute in the exported pages.
         """
-        return [address for address, _ in self._addresses.most_common(1)]
+        return [address for address, _ in self._base_url_counts.most_common(1)]
 
-    def body_of(self, page: ConfluencePage) -> Element:
-        return _body(self._parsed(self._entries[self._names[page]]), page, self._out.omissions)
+    def convert_body(self, page: ConfluencePage) -> Element:
+        return _extract_body(
+            self._parse_entry(self._entries[self._file_names[page]]), page, self._out.omissions
+        )
 
-    def _parsed(self, entry: ZipInfo) -> Element:
-        data = read_entry(self._archive, entry, self._out.name, most_bytes=MAX_PAGE_BYTES)
-        place = f"{entry.filename} in {self._out.name}"
+    def _parse_entry(self, entry: ZipInfo) -> Element:
+        data = read_entry(self._archive, entry, self._out.name, max_bytes=MAX_PAGE_BYTES)
+        location = f"{entry.filename} in {self._out.name}"
         if data.count(b"<") > MAX_TAGS:
-            raise CaptureError("too-large", f"{place} is too large", "split the page and export again")
-        root = parsed_html(CONTROLS.sub(" ", decode_html(data, None)))
+            raise CaptureError("too-large", f"{location} is too large", "split the page and export again")
+        root = parsed_html(CONTROL_CHARS.sub(" ", decode_html(data, None)))
         is_page = root is not None and root.find(".//*[@id='title-text']") is not None
         if root is None or (is_page and b"</html>" not in data[-4096:].lower().replace(b"\0", b"")):
-            raise CaptureError("damaged", f"{place} is damaged: it is incomplete", "export it again")
+            raise CaptureError("damaged", f"{location} is damaged: it is incomplete", "export it again")
         return root
 
     def _read_index(self, name: str, root: Element) -> None:
         folder = posixpath.dirname(name)
-        self._keys[folder] = words(root.find(".//*[@id='main-content']//td")) or folder
-        for entry in root.iterfind(".//*[@id='content']//li"):
-            if (own := _linked(entry.find("a"), folder)) and _ID.fullmatch(own):
-                self._listed[own] = "home" if entry.xpath("img[contains(@src, 'home_page')]") else ""
-                above = next(entry.iterancestors("li"), None)
-                self._parents[own] = "" if above is None else _linked(above.find("a"), folder)
+        self._space_keys[folder] = element_text(root.find(".//*[@id='main-content']//td")) or folder
+        for list_item in root.iterfind(".//*[@id='content']//li"):
+            if (page_name := _link_path(list_item.find("a"), folder)) and _PAGE_FILE.fullmatch(page_name):
+                self._indexed_pages[page_name] = (
+                    "home" if list_item.xpath("img[contains(@src, 'home_page')]") else ""
+                )
+                parent_item = next(list_item.iterancestors("li"), None)
+                self._parents[page_name] = (
+                    "" if parent_item is None else _link_path(parent_item.find("a"), folder)
+                )
 
     def _read_page(self, name: str, root: Element) -> None:
         folder, file = posixpath.split(name)
-        crumbs = root.findall(".//*[@id='breadcrumbs']//a")
-        space = words(crumbs[0]) if crumbs else ""
-        title = words(root.find(".//*[@id='title-text']")) or words(root.find(".//title")) or file
-        title = title.removeprefix(f"{space} : ") if space else title.partition(" : ")[2] or title
-        number = _ID.fullmatch(file)
-        page = ConfluencePage(
-            number[1] if number else file, self._keys.get(folder) or space, title[:TITLE_CHARS]
+        breadcrumbs = root.findall(".//*[@id='breadcrumbs']//a")
+        space = element_text(breadcrumbs[0]) if breadcrumbs else ""
+        title = (
+            element_text(root.find(".//*[@id='title-text']")) or element_text(root.find(".//title")) or file
         )
-        page.is_home = self._listed.get(name) == "home"
-        page.created = _moment(words(root.find(".//*[@class='page-metadata']")))
-        self._pages[name], self._names[page] = page, name
-        if crumbs:
-            self._parents.setdefault(name, _linked(crumbs[-1], folder))
-        self._addresses.update(map(str, root.xpath("//@data-base-url")))
-        for one in root.iter("a", "img"):
-            if found := _FILE.match(one.get("href") or one.get("src") or ""):
-                alias = one.get("data-linked-resource-default-alias")
-                is_listed = one.getparent().get("class") == "greybox"
-                if shown := words(one) if is_listed else alias:
-                    self._shown_names[found[2]] = shown
-        _body(root, page, Omissions())
+        title = title.removeprefix(f"{space} : ") if space else title.partition(" : ")[2] or title
+        id_match = _PAGE_FILE.fullmatch(file)
+        page = ConfluencePage(
+            id_match[1] if id_match else file, self._space_keys.get(folder) or space, title[:MAX_TITLE_CHARS]
+        )
+        page.is_home = self._indexed_pages.get(name) == "home"
+        page.created = _parse_byline_date(element_text(root.find(".//*[@class='page-metadata']")))
+        self._pages[name], self._file_names[page] = page, name
+        if breadcrumbs:
+            self._parents.setdefault(name, _link_path(breadcrumbs[-1], folder))
+        self._base_url_counts.update(map(str, root.xpath("//@data-base-url")))
+        for element in root.iter("a", "img"):
+            if match := _ATTACHMENT_FILE.match(element.get("href") or element.get("src") or ""):
+                alias = element.get("data-linked-resource-default-alias")
+                is_listed = element.getparent().get("class") == "greybox"
+                if display_name := element_text(element) if is_listed else alias:
+                    self._attachment_names[match[2]] = display_name
+        _extract_body(root, page, Omissions())
 
 
 def _is_index(name: str) -> bool:
     return posixpath.basename(name) == "index.html"
 
 
-def _linked(link: Element | None, folder: str) -> str:
+def _link_path(link: Element | None, folder: str) -> str:
     return "" if link is None else posixpath.join(folder, unquote(link.get("href") or ""))
 
 
-def _moment(byline: str) -> int | None:
-    if (found := _DATE.search(byline)) is None:
+def _parse_byline_date(byline: str) -> int | None:
+    if (match := _DATE.search(byline)) is None:
         return None
     try:
-        month = "JanFebMarAprMayJunJulAugSepOctNovDec".index(found[1]) // 3 + 1
-        return int(datetime(int(found[3]), month, int(found[2]), 12, tzinfo=UTC).timestamp()) * 1000
+        month = "JanFebMarAprMayJunJulAugSepOctNovDec".index(match[1]) // 3 + 1
+        return int(datetime(int(match[3]), month, int(match[2]), 12, tzinfo=UTC).timestamp()) * 1000
     except ValueError:
         return None
 
 
-def _body(root: Element, page: ConfluencePage, omissions: Omissions) -> Element:
+def _extract_body(root: Element, page: ConfluencePage, omissions: Omissions) -> Element:
     """Extract the body and the comments from an exported Confluence page, as plain HTML."""
-    found = (root.find(f".//*[@id='{name}']") for name in ("main-content", "content"))
-    body = next((one for one in found if one is not None), root)
+    candidates = (root.find(f".//*[@id='{name}']") for name in ("main-content", "content"))
+    body = next((candidate for candidate in candidates if candidate is not None), root)
     for section in root.xpath("//*[@id='comments']/ancestor::div[contains(@class, 'pageSection ')][1]"):
         if body not in section.iterancestors():
-            comments = add(body, "div")
-            add(comments, "h2", "Comments")
+            comments = add_child(body, "div")
+            add_child(comments, "h2", "Comments")
             for cell in section.xpath(
                 ".//table[not(ancestor::table)]/tr/td | .//table/tbody/tr/td[a[@name]]"
             ):
-                comments.append(become(cell, "blockquote"))
-    for one in body.xpath(_DRAWN):
-        _plain(one, omissions)
-    note_anchors(page, body)
+                comments.append(rewrite_element(cell, "blockquote"))
+    for element in body.xpath(_MACRO_OUTPUT_XPATH):
+        _simplify_macro(element, omissions)
+    record_anchors(page, body)
     return body
 
 
-def _plain(element: Element, omissions: Omissions) -> None:
+def _simplify_macro(element: Element, omissions: Omissions) -> None:
     """Simplify the HTML that a Confluence macro rendered to plain HTML, in place."""
     classes = set((element.get("class") or "").split())
     macro = element.get("data-macro-name") or next(
-        (_LIVE_MACROS[c] for c in classes & _LIVE_MACROS.keys()), ""
+        (_DYNAMIC_MACROS[css_class] for css_class in classes & _DYNAMIC_MACROS.keys()), ""
     )
-    if macro and macro not in _KEPT_MACROS:
-        omissions.add(MACROS, macro)
+    if macro and macro not in _SUPPORTED_MACROS:
+        omissions.add(UNSUPPORTED_MACROS, macro)
     if "emoticon" in classes:
         name = element.get("data-emoticon-name") or max(classes, key=len).removeprefix("emoticon-")
-        said = element.get("data-emoji-shortname") or element.get("alt")
-        become(element, "span", emoji(element.get("data-emoji-id"), name, said))
-    elif classes & _CONTROLS_OF_MACROS or (element.get("src") or "").startswith("images/icons/"):
-        become(element, "span", "")
+        fallback = element.get("data-emoji-shortname") or element.get("alt")
+        rewrite_element(element, "span", to_emoji(element.get("data-emoji-id"), name, fallback))
+    elif classes & _MACRO_CONTROL_CLASSES or (element.get("src") or "").startswith("images/icons/"):
+        rewrite_element(element, "span", "")
     elif "confluence-information-macro" in classes:
-        kinds = (CALLOUTS.get(one.removeprefix("confluence-information-macro-")) for one in sorted(classes))
-        _callout(element, "blockquote", next(filter(None, kinds), "info"), "title")
+        kinds = (
+            CALLOUTS.get(css_class.removeprefix("confluence-information-macro-"))
+            for css_class in sorted(classes)
+        )
+        _make_callout(element, "blockquote", next(filter(None, kinds), "info"), "title")
     elif "expand-container" in classes:
-        _callout(element, "details", "note", "expand-control")
+        _make_callout(element, "details", "note", "expand-control")
     elif "panel" in classes and not classes & {"code", "preformatted"}:
-        _callout(element, "blockquote", "note", "panelHeader")
+        _make_callout(element, "blockquote", "note", "panelHeader")
     elif "jira-issue" in classes and element.xpath(".//*[contains(@class, 'issue-placeholder')]"):
         # The export has not waited for Jira's answer.
         link = element.find(".//a[@href]")
-        become(element, "a", words(link), href="" if link is None else link.get("href"))
+        rewrite_element(element, "a", element_text(link), href="" if link is None else link.get("href"))
     else:
-        _plain_inline(element, classes)
+        _simplify_inline(element, classes)
 
 
-def _plain_inline(element: Element, classes: set[str]) -> None:
+def _simplify_inline(element: Element, classes: set[str]) -> None:
     if "aui-lozenge" in classes:
-        become(element, "code", words(element))
+        rewrite_element(element, "code", element_text(element))
     elif "confluence-userlink" in classes:
-        become(element, "span")
+        rewrite_element(element, "span")
     elif "confluence-anchor-link" in classes:
         element.set("data-anchor", "")
     elif "confluence-embedded-file" in classes:
-        become(
+        rewrite_element(
             element,
             "a",
             element.get("data-linked-resource-default-alias") or "",
             href=element.get("href", ""),
         )
-    elif any(one.startswith("image-") and one.endswith("-wrapper") for one in classes):
-        become(element, "p")
+    elif any(css_class.startswith("image-") and css_class.endswith("-wrapper") for css_class in classes):
+        rewrite_element(element, "p")
     elif "office-container" in classes and (picture := element.find(".//img")) is not None:
         # Its address has a token that has expired.
-        become(element, "p", unquote(picture.get("src", "").partition("&name=")[2]))
+        rewrite_element(element, "p", unquote(picture.get("src", "").partition("&name=")[2]))
     elif "inline-task-list" in classes:
-        for entry in element.findall("li"):
-            add_box(entry, is_checked="checked" in (entry.get("class") or "").split())
+        for list_item in element.findall("li"):
+            add_checkbox(list_item, is_checked="checked" in (list_item.get("class") or "").split())
     elif element.tag == "iframe" and (source := element.get("src")):
-        become(element, "a", source, href=source)
+        rewrite_element(element, "a", source, href=source)
     elif element.tag == "img" and (name := element.get("data-linked-resource-default-alias")):
         element.set("alt", element.get("alt") or name)
 
 
-def _callout(element: Element, tag: str, kind: str, title_class: str) -> None:
-    head = next((one for one in element if title_class in (one.get("class") or "").split()), None)
-    become(element, tag, data_callout=kind, title=words(head))
+def _make_callout(element: Element, tag: str, kind: str, title_class: str) -> None:
+    head = next((child for child in element if title_class in (child.get("class") or "").split()), None)
+    rewrite_element(element, tag, data_callout=kind, title=element_text(head))
     if head is not None:
-        become(head, "span", "")
+        rewrite_element(head, "span", "")

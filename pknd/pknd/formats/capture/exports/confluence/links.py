@@ -14,27 +14,27 @@ from pknd.formats.capture.syntax.html_markdown import HEADINGS, Element
 
 _PAGE_FILE = re.compile(r"(?:[^/]*_)?(\d+)\.html")
 _ATTACHMENT_FILE = re.compile(r"attachments/(?:thumbnails/)?\d+/(\d+)(?:\.[^/]*)?")
-_BY_ID = re.compile(r"/spaces/[^/]+/(?:pages|blog)/(?:edit(?:-v2)?/|\d{4}/\d\d/\d\d/)?(\d+)(?:/|$)")
-_BY_TITLE = re.compile(r"/display/([^/]+)/(?:\d{4}/\d\d/\d\d/)?([^/]+)/?$")
-_HOME = re.compile(r"/(?:display|spaces)/([^/]+)(?:/overview)?/?$")
-_TINY = re.compile(r"/x/([\w-]{1,11})/?$")
-_DOWNLOAD = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
+_PAGE_ID_URL = re.compile(r"/spaces/[^/]+/(?:pages|blog)/(?:edit(?:-v2)?/|\d{4}/\d\d/\d\d/)?(\d+)(?:/|$)")
+_PAGE_TITLE_URL = re.compile(r"/display/([^/]+)/(?:\d{4}/\d\d/\d\d/)?([^/]+)/?$")
+_SPACE_HOME_URL = re.compile(r"/(?:display|spaces)/([^/]+)(?:/overview)?/?$")
+_SHORT_URL = re.compile(r"/x/([\w-]{1,11})/?$")
+_DOWNLOAD_URL = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
 
 
-def squeezed(name: str) -> str:
+def normalise_name(name: str) -> str:
     """Reduce a heading or anchor name to lower-case letters and digits, so Confluence's variants match."""
     return re.sub(r"[\W_]", "", re.sub(r"\\u[0-9a-f]{4}", "", name.casefold()))
 
 
-def note_anchors(page: ConfluencePage, body: Element) -> None:
+def record_anchors(page: ConfluencePage, body: Element) -> None:
     """Record in `page.anchors` the new URL fragment of each heading and anchor in a Confluence page.
 
     With these, a link to `#MyPage-FirstSteps` can be rewritten to `#first-steps`.
     """
-    seen, prefix = Counter[str](), squeezed(page.title)
+    slug_counts, prefix = Counter[str](), normalise_name(page.title)
     for heading in body.iter(*HEADINGS):
-        words = "".join(heading.itertext())
-        slug = "-".join(re.sub(r"[^\w\s-]", "", words.lower()).replace("_", " ").replace("-", " ").split())
+        text = "".join(heading.itertext())
+        slug = "-".join(re.sub(r"[^\w\s-]", "", text.lower()).replace("_", " ").replace("-", " ").split())
         if not slug:
             continue
         if next(heading.iterancestors("td", "th"), None) is not None:
@@ -43,85 +43,94 @@ def note_anchors(page: ConfluencePage, body: Element) -> None:
             heading.set("id", heading.get("id") or slug)
             fragment, number = heading.get("id"), ""
         else:
-            number = str(seen[slug] or "")
+            number = str(slug_counts[slug] or "")
             fragment = f"{slug}-{number}" if number else slug
-            seen[slug] += 1
-        for name in (*(one.get("id") for one in heading.iter() if one.get("id")), words + number):
-            page.anchors.setdefault(squeezed(name), fragment)
-            page.anchors.setdefault(prefix + squeezed(name), fragment)
-        for one in heading.iter():
-            if one.get("id") != fragment or one.get("data-anchor") is None:
-                one.attrib.pop("id", None)
-    for one in body.iterfind(".//*[@data-anchor][@id]"):
-        page.anchors.setdefault(squeezed(one.get("id")), one.get("id"))
-        page.anchors.setdefault(prefix + squeezed(one.get("id")), one.get("id"))
+            slug_counts[slug] += 1
+        for name in (*(element.get("id") for element in heading.iter() if element.get("id")), text + number):
+            page.anchors.setdefault(normalise_name(name), fragment)
+            page.anchors.setdefault(prefix + normalise_name(name), fragment)
+        for element in heading.iter():
+            if element.get("id") != fragment or element.get("data-anchor") is None:
+                element.attrib.pop("id", None)
+    for element in body.iterfind(".//*[@data-anchor][@id]"):
+        page.anchors.setdefault(normalise_name(element.get("id")), element.get("id"))
+        page.anchors.setdefault(prefix + normalise_name(element.get("id")), element.get("id"))
 
 
-class Targets:
+class LinkTargets:
     """Index that finds the exported page or attachment that a Confluence link points at.
 
     `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
     """
 
     def __init__(self, pages: Sequence[ConfluencePage], addresses: Iterable[str]) -> None:
-        self._hosts = {_host(one if "//" in one else f"//{one}") for one in addresses}
-        self._by_id = {one.id: one for one in pages}
+        self._hosts = {_host(address if "//" in address else f"//{address}") for address in addresses}
+        self._by_id = {page.id: page for page in pages}
         # A draft may have the title of a page.
-        ranked = sorted(pages, key=lambda one: not one.private)
-        self._by_title = {(one.space.casefold(), one.title.casefold()): one for one in ranked}
-        self._homes = {one.space.casefold(): one for one in pages if one.is_home}
-        self._files = {one.id: one for page in pages for one in page.attachments}
-        self._named = {(one.page.id, one.name): one for one in self._files.values()}
+        ranked = sorted(pages, key=lambda page: not page.private_reason)
+        self._by_title = {(page.space.casefold(), page.title.casefold()): page for page in ranked}
+        self._homes = {page.space.casefold(): page for page in pages if page.is_home}
+        self._attachments_by_id = {
+            attachment.id: attachment for page in pages for attachment in page.attachments
+        }
+        self._attachments_by_name = {
+            (attachment.page.id, attachment.name): attachment
+            for attachment in self._attachments_by_id.values()
+        }
 
-    def titled(self, space: str, title: str) -> ConfluencePage | None:
+    def find_page(self, space: str, title: str) -> ConfluencePage | None:
         return self._by_title.get((space.casefold(), title.casefold()))
 
-    def attached(self, page: str, name: str) -> Attachment | None:
-        return self._named.get((page, name))
+    def find_attachment(self, page_id: str, name: str) -> Attachment | None:
+        return self._attachments_by_name.get((page_id, name))
 
     def find(self, href: str) -> ConfluencePage | Attachment | None:
         """Return the exported page or attachment that a link points at, or None."""
         host = _host(href)
         if not host or host in self._hosts:
-            return self._at(href)
+            return self._find_ignoring_host(href)
         # No other site has the same id in a space of the same key.
-        page = self._at(href) if _BY_ID.search(href.partition("#")[0].partition("?")[0]) else None
+        page = (
+            self._find_ignoring_host(href)
+            if _PAGE_ID_URL.search(href.partition("#")[0].partition("?")[0])
+            else None
+        )
         return page if isinstance(page, ConfluencePage) and f"/spaces/{page.space}/" in href else None
 
-    def would_find(self, href: str) -> str:
+    def guess_wiki_host(self, href: str) -> str:
         """Return the host name of a link that, ignoring its host, points at an exported page. Else return "".
 
         Such a host is probably an address of the old wiki.
         """
-        return _host(href) if isinstance(self._at(href), ConfluencePage) else ""
+        return _host(href) if isinstance(self._find_ignoring_host(href), ConfluencePage) else ""
 
-    def _at(self, href: str) -> ConfluencePage | Attachment | None:
+    def _find_ignoring_host(self, href: str) -> ConfluencePage | Attachment | None:
         try:
             parts = urlsplit(href)
         except ValueError:
             return None
         path, query = parts.path.removeprefix("./"), parse_qs(parts.query)
-        if found := _ATTACHMENT_FILE.fullmatch(path):
-            return self._files.get(found[1])
-        if found := _DOWNLOAD.search(path):
-            return self._named.get((found[1], unquote(found[2]))) or self._named.get(
-                (found[1], unquote_plus(found[2]))
-            )
-        if found := _PAGE_FILE.fullmatch(path) or _BY_ID.search(path):
-            return self._by_id.get(found[1])
-        if found := _BY_TITLE.search(path):
-            return self.titled(unquote(found[1]), unquote_plus(found[2]))
-        if found := _HOME.search(path):
-            return self._homes.get(unquote(found[1]).casefold())
-        if found := _TINY.search(path):
-            return self._by_id.get(_tiny_id(found[1]))
+        if match := _ATTACHMENT_FILE.fullmatch(path):
+            return self._attachments_by_id.get(match[1])
+        if match := _DOWNLOAD_URL.search(path):
+            return self._attachments_by_name.get(
+                (match[1], unquote(match[2]))
+            ) or self._attachments_by_name.get((match[1], unquote_plus(match[2])))
+        if match := _PAGE_FILE.fullmatch(path) or _PAGE_ID_URL.search(path):
+            return self._by_id.get(match[1])
+        if match := _PAGE_TITLE_URL.search(path):
+            return self.find_page(unquote(match[1]), unquote_plus(match[2]))
+        if match := _SPACE_HOME_URL.search(path):
+            return self._homes.get(unquote(match[1]).casefold())
+        if match := _SHORT_URL.search(path):
+            return self._by_id.get(_decode_short_link(match[1]))
         if path == "index.html":
             return next(iter(self._homes.values()), None)
         if not path.endswith("/viewpage.action"):
             return None
-        said = {name: values[0] for name, values in query.items()}
-        return self._by_id.get(said.get("pageId", "")) or self.titled(
-            said.get("spaceKey", ""), said.get("title", "")
+        parameters = {name: values[0] for name, values in query.items()}
+        return self._by_id.get(parameters.get("pageId", "")) or self.find_page(
+            parameters.get("spaceKey", ""), parameters.get("title", "")
         )
 
 
@@ -133,7 +142,7 @@ def _host(href: str) -> str:
     return parts.hostname or parts.scheme
 
 
-def _tiny_id(code: str) -> str:
+def _decode_short_link(code: str) -> str:
     """Decode the `code` of a Confluence short link, `/x/<code>`, into a page id. Return "" if it is invalid.
 
     The code is the id in Base64, with the low byte first.

@@ -14,14 +14,16 @@ from collections.abc import Generator, Iterator, Sequence
 from typing import IO
 from zipfile import ZipFile, ZipInfo
 
-from pknd.formats.capture.exports.confluence.entities import OTHER, Entities, Fields
+from pknd.formats.capture.exports.confluence.entities import OTHER_CLASS, EntityIndex, Fields
 from pknd.formats.capture.exports.confluence.space import MAX_PAGE_BYTES
-from pknd.formats.capture.exports.zips import GZIP_MARK, is_bomb
+from pknd.formats.capture.exports.zips import GZIP_MAGIC, is_zip_bomb
 from pknd.formats.capture.parsed_content import CaptureError
 
-_TABLE = re.compile(r"(.*/|)([^/]+)\.csv(?:\.gz)?", re.IGNORECASE)
-_KINDS = {kind.upper(): kind for kind in ("Page", "BlogPost", "Folder", "Draft", "Comment", "Attachment")}
-_PROPERTIES = {
+_TABLE_FILE = re.compile(r"(.*/|)([^/]+)\.csv(?:\.gz)?", re.IGNORECASE)
+_CLASS_BY_CONTENT_TYPE = {
+    kind.upper(): kind for kind in ("Page", "BlogPost", "Folder", "Draft", "Comment", "Attachment")
+}
+_PROPERTY_BY_COLUMN = {
     "content_status": "contentStatus",
     "creationdate": "creationDate",
     "prevver": "originalVersion",
@@ -55,25 +57,29 @@ _PLAIN_TABLES = (
     ("content_perm", "ContentPermission", ()),
 )
 """Tables with one object in each row: name, class and required columns. The first of these has the id."""
-_RESTRICTIONS = ("content_perm_set", "content_permissions")
-_EVERYBODY = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
+_RESTRICTION_TABLES = ("content_perm_set", "content_permissions")
+_ALL_USERS = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
 _MAX_ROWS = 10_000_000
 """Maximum number of rows in a table. Each earlier version of a page has one."""
 _MAX_COMMAS = 2_000_000
 """Maximum number of commas in a row, which bounds the memory for its cells."""
 
 
-class Tables:
-    """Reader of the tables that lie beside `content.csv`, in the folder `top` of an archive."""
+class TableReader:
+    """Reader of the tables that lie beside `content.csv`, in the folder `folder` of an archive."""
 
-    def __init__(self, archive: ZipFile, files: Sequence[ZipInfo], entities: Entities, name: str) -> None:
-        self._archive, self._entities, self._name = archive, entities, name
-        found = [
-            (table[1], table[2].lower(), one) for one in files if (table := _TABLE.fullmatch(one.filename))
+    def __init__(self, archive: ZipFile, files: Sequence[ZipInfo], entities: EntityIndex, name: str) -> None:
+        self._archive, self._entities, self._export_name = archive, entities, name
+        table_files = [
+            (table[1], table[2].lower(), entry)
+            for entry in files
+            if (table := _TABLE_FILE.fullmatch(entry.filename))
         ]
-        self.top = min((folder for folder, table, _ in found if table == "bodycontent"), key=len, default="")
-        self._entries = {table: entry for folder, table, entry in found if folder == self.top}
-        self._with_header: set[str] = set()
+        self.folder = min(
+            (folder for folder, table, _ in table_files if table == "bodycontent"), key=len, default=""
+        )
+        self._entries = {table: entry for folder, table, entry in table_files if folder == self.folder}
+        self._readable_tables: set[str] = set()
         self._row_chars = self._row_commas = 0
 
     def read(self) -> Generator[int, None, None]:
@@ -84,138 +90,142 @@ class Tables:
         """
         yield from self._read_contents()
         for table in ("bodycontent", "content"):
-            if table not in self._with_header:
-                raise self._damaged(f"it has no readable {table}.csv")
+            if table not in self._readable_tables:
+                raise self._damaged_error(f"it has no readable {table}.csv")
         for table, kind, columns in _PLAIN_TABLES:
-            for number, row in enumerate(self._rows(table, *columns)):
-                self._entities.add(kind, row[columns[0]] if columns else str(number), _properties(row))
+            for number, row in enumerate(self._read_rows(table, *columns)):
+                self._entities.add(kind, row[columns[0]] if columns else str(number), _row_to_properties(row))
                 yield 0
-        self._entities.has_restrictions = self._are_restrictions_understood()
+        self._entities.knows_restrictions = self._are_restrictions_understood()
         yield from self._read_grants()
-        self._entities.has_restrictions &= not self._with_header.isdisjoint(_RESTRICTIONS)
+        self._entities.knows_restrictions &= not self._readable_tables.isdisjoint(_RESTRICTION_TABLES)
         yield from self._read_space_permissions()
         yield from self._read_users()
 
     def _read_contents(self) -> Iterator[int]:
-        entities, texts = self._entities, ("Page", "BlogPost", "Comment", "Changes")
-        for row in self._rows("content", "contentid", "contenttype", "title", "content_status", "parentid"):
-            kind = _KINDS.get(row["contenttype"].upper(), OTHER)
+        entities, text_classes = self._entities, ("Page", "BlogPost", "Comment", "Changes")
+        for row in self._read_rows(
+            "content", "contentid", "contenttype", "title", "content_status", "parentid"
+        ):
+            kind = _CLASS_BY_CONTENT_TYPE.get(row["contenttype"].upper(), OTHER_CLASS)
             if kind in ("Page", "BlogPost") and row.get("spaceid") == "" and not row.get("prevver"):
                 # Only the current version of a page has a space.
                 row["content_status"] = "draft"
             if row["contenttype"].upper() not in ("CUSTOM", "SPACEDESCRIPTION") or row["parentid"]:
-                entities.add(kind, row["contentid"], _properties(row))
+                entities.add(kind, row["contentid"], _row_to_properties(row))
             yield 0
-        for row in self._rows("bodycontent", "contentid", "body"):
-            number, syntax = row["contentid"], row.get("bodytypeid") or "2"
+        for row in self._read_rows("bodycontent", "contentid", "body"):
+            content_id, syntax = row["contentid"], row.get("bodytypeid") or "2"
             # 2 is the storage format, and 0 the old wiki markup. Other bodies are data of apps.
-            is_text = syntax == "2" or (syntax == "0" and number not in entities.of["BodyContent"])
-            if is_text and any(number in entities.of[kind] for kind in texts):
-                entities.add("BodyContent", number, _properties(row))
+            is_text = syntax == "2" or (syntax == "0" and content_id not in entities.by_class["BodyContent"])
+            if is_text and any(content_id in entities.by_class[kind] for kind in text_classes):
+                entities.add("BodyContent", content_id, _row_to_properties(row))
             yield 0
 
     def _are_restrictions_understood(self) -> bool:
         """Tell whether each restriction names its page, and no unknown table has further ones."""
-        rules, grants = (self._entities.of[kind] for kind in ("ContentPermissionSet", "ContentPermission"))
-        unknown = self._entries.keys() - {*_RESTRICTIONS, "content_perm"}
+        rules, grants = (
+            self._entities.by_class[kind] for kind in ("ContentPermissionSet", "ContentPermission")
+        )
+        unknown = self._entries.keys() - {*_RESTRICTION_TABLES, "content_perm"}
         return (
             all("owningContent" in rule for rule in rules.values())
             and all(grant.get("owningSet") in rules for grant in grants.values())
             and not any(
-                any(self._rows(table)) for table in unknown if re.match("content.*(perm|restr)", table)
+                any(self._read_rows(table)) for table in unknown if re.match("content.*(perm|restr)", table)
             )
         )
 
     def _read_grants(self) -> Iterator[int]:
         """Read the newer table of restrictions. A page in it is restricted, unless a row admits everybody."""
-        for row in self._rows("content_permissions", "content_id"):
+        for row in self._read_rows("content_permissions", "content_id"):
             is_open = (
                 row.get("principal_type", "").upper() == "ACCESS_CLASS"
-                and _EVERYBODY.fullmatch(row.get("principal_id", "")) is not None
+                and _ALL_USERS.fullmatch(row.get("principal_id", "")) is not None
                 and row.get("permission_type", "").upper() == "VIEW"
                 and row.get("deleted_id", "") in ("", "0")
             )
-            number = f"grants of {row['content_id']}"
-            if is_open or number not in self._entities.of["ContentPermissionSet"]:
+            rule_id = f"grants of {row['content_id']}"
+            if is_open or rule_id not in self._entities.by_class["ContentPermissionSet"]:
                 rule = {"type": "Edit" if is_open else "View", "owningContent": row["content_id"]}
-                self._entities.add("ContentPermissionSet", number, rule)
+                self._entities.add("ContentPermissionSet", rule_id, rule)
             yield 0
 
     def _read_space_permissions(self) -> Iterator[int]:
-        def admit(space: str, group: str) -> None:
+        def grant_view(space: str, group: str) -> None:
             rule = {"type": "VIEWSPACE", "space": space, "group": group or "unknown"}
             self._entities.add("SpacePermission", f"{space} {group}", rule)
 
         # A space is closed until a row opens it.
-        pages = self._entities.of["Page"] | self._entities.of["BlogPost"]
+        pages = self._entities.by_class["Page"] | self._entities.by_class["BlogPost"]
         for space in {page.get("space", "") for page in pages.values()}:
-            admit(space, "")
-        for row in self._rows("spacepermissions"):
+            grant_view(space, "")
+        for row in self._read_rows("spacepermissions"):
             is_active = row.get("active", "").lower() not in ("f", "false", "0")
             if row.get("permtype") == "VIEWSPACE" and is_active:
-                is_for_all = _EVERYBODY.fullmatch(row.get("permalluserssubject", ""))
-                admit(row.get("spaceid", ""), "users" if is_for_all else row.get("permgroupname", ""))
+                is_for_all = _ALL_USERS.fullmatch(row.get("permalluserssubject", ""))
+                grant_view(row.get("spaceid", ""), "users" if is_for_all else row.get("permgroupname", ""))
             yield 0
 
     def _read_users(self) -> Iterator[int]:
         # The export has few names. An admin can download the list of users, and put it beside the tables.
-        for row in self._rows("export-users"):
+        for row in self._read_rows("export-users"):
             self._entities.add(
                 "ConfluenceUserImpl", row.get("user id", ""), {"name": row.get("user name", "")}
             )
             yield 0
-        for row in self._rows("user_mapping"):
+        for row in self._read_rows("user_mapping"):
             key, account, name = (row.get(column, "") for column in ("user_key", "aaid", "username"))
-            name = self._entities.of["ConfluenceUserImpl"].get(account, {}).get("name", name)
+            name = self._entities.by_class["ConfluenceUserImpl"].get(account, {}).get("name", name)
             if name not in (key, account):
                 self._entities.add("ConfluenceUserImpl", key, {"name": name, "atlassianAccountId": account})
             yield 0
 
-    def _rows(self, table: str, *required: str) -> Iterator[Fields]:
+    def _read_rows(self, table: str, *required: str) -> Iterator[Fields]:
         """Yield the rows of a table, which must have the `required` columns. A missing table has no rows."""
         if (entry := self._entries.get(table)) is None:
             return
         csv.field_size_limit(MAX_PAGE_BYTES)
         try:
             with self._archive.open(entry) as file:
-                rows = csv.reader(self._lines(file, entry), strict=True)
+                rows = csv.reader(self._read_lines(file, entry), strict=True)
                 if not (names := [name.strip().lower() for name in next(rows, ())]):
                     return
                 if missing := [name for name in required if name not in names]:
-                    raise self._damaged(f'{table}.csv has no column "{missing[0]}"')
-                self._with_header.add(table)
+                    raise self._damaged_error(f'{table}.csv has no column "{missing[0]}"')
+                self._readable_tables.add(table)
                 for number, cells in enumerate(rows):
                     self._row_chars = self._row_commas = 0
                     if number > _MAX_ROWS:
-                        raise self._too_large(entry)
+                        raise self._too_large_error(entry)
                     if cells:
                         yield dict(zip(names, cells, strict=True))
         except (csv.Error, ValueError, EOFError, zlib.error, gzip.BadGzipFile):
-            raise self._damaged(f"{table}.csv is incomplete or invalid") from None
+            raise self._damaged_error(f"{table}.csv is incomplete or invalid") from None
 
-    def _lines(self, file: IO[bytes], entry: ZipInfo) -> Iterator[str]:
+    def _read_lines(self, file: IO[bytes], entry: ZipInfo) -> Iterator[str]:
         # Names end in .gz whether or not the table is compressed.
-        mark, chars = file.read(2), 0
+        magic, chars = file.read(2), 0
         file.seek(0)
-        encoding = "utf-16" if mark in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
-        data = gzip.GzipFile(fileobj=file, mode="rb") if mark == GZIP_MARK else file
+        encoding = "utf-16" if magic in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
+        data = gzip.GzipFile(fileobj=file, mode="rb") if magic == GZIP_MAGIC else file
         with io.TextIOWrapper(data, encoding, "replace", newline="") as text:
             while line := text.readline(MAX_PAGE_BYTES + 1):
                 chars += len(line)
                 self._row_chars += len(line)
                 self._row_commas += line.count(",")
                 is_long = self._row_chars > MAX_PAGE_BYTES or self._row_commas > _MAX_COMMAS
-                if is_long or is_bomb(chars, entry.compress_size):
-                    raise self._too_large(entry)
+                if is_long or is_zip_bomb(chars, entry.compress_size):
+                    raise self._too_large_error(entry)
                 yield line
 
-    def _damaged(self, problem: str) -> CaptureError:
-        return CaptureError("damaged", f"{self._name} is damaged: {problem}", "export it again")
+    def _damaged_error(self, problem: str) -> CaptureError:
+        return CaptureError("damaged", f"{self._export_name} is damaged: {problem}", "export it again")
 
-    def _too_large(self, entry: ZipInfo) -> CaptureError:
-        problem = f"{entry.filename} in {self._name} is too large"
+    def _too_large_error(self, entry: ZipInfo) -> CaptureError:
+        problem = f"{entry.filename} in {self._export_name} is too large"
         return CaptureError("too-large", problem, "split its largest page, or export the space in parts")
 
 
-def _properties(row: Fields) -> Fields:
-    return {_PROPERTIES.get(column, column): value.strip() for column, value in row.items()}
+def _row_to_properties(row: Fields) -> Fields:
+    return {_PROPERTY_BY_COLUMN.get(column, column): value.strip() for column, value in row.items()}

@@ -7,15 +7,20 @@ from collections.abc import Callable, Generator, Sequence
 from urllib.parse import quote, unquote
 from zipfile import ZipFile
 
-from pknd.formats.capture.exports.confluence.elements import PICTURES, add, become, words
-from pknd.formats.capture.exports.confluence.links import Targets, squeezed
+from pknd.formats.capture.exports.confluence.elements import (
+    PICTURE_SUFFIXES,
+    add_child,
+    element_text,
+    rewrite_element,
+)
+from pknd.formats.capture.exports.confluence.links import LinkTargets, normalise_name
 from pknd.formats.capture.exports.confluence.space import Attachment, ConfluencePage
-from pknd.formats.capture.exports.conversion import ConversionOutput, Note, href, key_of
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, make_import_key, relative_href
 from pknd.formats.capture.exports.zips import copy_entry
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element
-from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
+from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
 _MISSING_FILES = OmissionKind(
     "picture or attachment",
@@ -29,10 +34,10 @@ _MISSING_PAGES = OmissionKind(
     "only the words are kept",
     "give --former-address URL to let them lead to the old wiki",
 )
-_TO_PRIVATE = OmissionKind(
+_PRIVATE_LINKS = OmissionKind(
     "link to a private page or its file", "links to private pages or their files", "only the words are kept"
 )
-_ABSOLUTE = OmissionKind(
+_OLD_WIKI_LINKS = OmissionKind(
     "link to the old wiki",
     "links to the old wiki",
     "unchanged, although the page is imported",
@@ -50,42 +55,49 @@ class PageWriter:
         self, pages: Sequence[ConfluencePage], addresses: Sequence[str], out: ConversionOutput
     ) -> None:
         self._pages, self._out = pages, out
-        self._address = next((one.rstrip("/") for one in addresses if "://" in one), "")
-        self.targets = Targets(pages, addresses)
+        self._wiki_url = next((address.rstrip("/") for address in addresses if "://" in address), "")
+        self.targets = LinkTargets(pages, addresses)
 
     def write(
-        self, archive: ZipFile, body_of: Callable[[ConfluencePage], Element]
+        self, archive: ZipFile, convert_body: Callable[[ConfluencePage], Element]
     ) -> Generator[int, None, None]:
         """Write all pages and their attachments as files. Yield the count of pages so far.
 
-        `body_of` returns a page's body as plain HTML, whose links still have Confluence URLs.
+        `convert_body` returns a page's body as plain HTML, whose links still have Confluence URLs.
         """
         out = self._out
-        out.family = "confluence"
+        out.key_namespace = "confluence"
         for page in self._pages:
-            body = body_of(page)
-            linked = {self._relink(one, page) for one in list(body.iter("a", "img"))}
-            if others := [one for one in page.attachments if one not in linked]:
+            body = convert_body(page)
+            linked = {self._rewrite_link(element, page) for element in list(body.iter("a", "img"))}
+            if unlinked := [attachment for attachment in page.attachments if attachment not in linked]:
                 # Each attachment is linked, so that it stays with its page and out of the tree.
-                listed = add(add(body, "details", title="Attachments"), "ul")
-                for one in others:
-                    add(add(listed, "li"), "a", one.name, href=href(one.path, page.path))
-            expected = shown_text(body)
-            text = markdown_of_document(body, lambda one: one.get("data-formula"))
+                link_list = add_child(add_child(body, "details", title="Attachments"), "ul")
+                for attachment in unlinked:
+                    add_child(
+                        add_child(link_list, "li"),
+                        "a",
+                        attachment.name,
+                        href=relative_href(attachment.path, page.path),
+                    )
+            expected = displayed_text(body)
+            text = markdown_of_document(body, lambda element: element.get("data-formula"))
             out.omissions.add_lost_words(page.title, lost_words(expected, text))
-            if page.private:
-                paths = (page.path, *(one.path for one in page.attachments))
-                out.private.update(dict.fromkeys(paths, page.private))
-            held_back = ("private", "true") if page.private else None
-            note = Note(page.title, text, page.created, page.labels, held_back=held_back)
-            out.write_note(page.path, key_of(page.space, page.id), note)
-            for one in page.attachments:
-                with out.create(one.path, key_of(page.space, "attachment", one.id)) as file:
-                    copy_entry(archive, one.entry, file, out)
-                yield out.notes
-            yield out.notes
+            if page.private_reason:
+                paths = (page.path, *(attachment.path for attachment in page.attachments))
+                out.private.update(dict.fromkeys(paths, page.private_reason))
+            privacy_field = ("private", "true") if page.private_reason else None
+            note = Note(page.title, text, page.created, page.labels, privacy_field=privacy_field)
+            out.write_note(page.path, make_import_key(page.space, page.id), note)
+            for attachment in page.attachments:
+                with out.create_file(
+                    attachment.path, make_import_key(page.space, "attachment", attachment.id)
+                ) as file:
+                    copy_entry(archive, attachment.entry, file, out)
+                yield out.note_count
+            yield out.note_count
 
-    def _relink(self, element: Element, page: ConfluencePage) -> ConfluencePage | Attachment | None:
+    def _rewrite_link(self, element: Element, page: ConfluencePage) -> ConfluencePage | Attachment | None:
         """Rewrite a Confluence link or picture in `page` to point at the file written for its target.
 
         Return the target, or None if it is not in the export, or is private while `page` is not.
@@ -95,47 +107,51 @@ class PageWriter:
             return None
         target = page if link.startswith("#") else self.targets.find(link)
         if target is None:
-            self._leave(element, attribute, link)
+            self._handle_unresolved_link(element, attribute, link)
             return None
         owner = target if isinstance(target, ConfluencePage) else target.page
-        if owner.private and not page.private:
+        if owner.private_reason and not page.private_reason:
             # Its path would tell the titles of the pages above it.
-            self._out.omissions.add(_TO_PRIVATE, page.title)
-            become(element, "span", element.get("alt") or "" if element.tag == "img" else None)
+            self._out.omissions.add(_PRIVATE_LINKS, page.title)
+            rewrite_element(element, "span", element.get("alt") or "" if element.tag == "img" else None)
             return None
-        address, fragment = href(target.path, page.path), ""
+        address, fragment = relative_href(target.path, page.path), ""
         if isinstance(target, ConfluencePage):
             name = unquote(link.partition("#")[2])
-            fragment = name and "#" + quote(target.anchors.get(squeezed(name), name), safe="-_.~")
+            fragment = name and "#" + quote(target.anchors.get(normalise_name(name), name), safe="-_.~")
             address = "" if target is page and fragment else address
         name = target.title if isinstance(target, ConfluencePage) else target.name
-        if element.tag == "img" and posixpath.splitext(name)[1].lower() in (*PICTURES, ""):
+        if element.tag == "img" and posixpath.splitext(name)[1].lower() in (*PICTURE_SUFFIXES, ""):
             element.set("src", address)
-        elif element.tag == "img" or words(element) == link or not (words(element) or len(element)):
+        elif (
+            element.tag == "img"
+            or element_text(element) == link
+            or not (element_text(element) or len(element))
+        ):
             # Confluence shows a pasted address as the title of its page.
-            become(element, "a", name, href=address + fragment)
+            rewrite_element(element, "a", name, href=address + fragment)
         else:
             element.set("href", address + fragment)
         return target
 
-    def _leave(self, element: Element, attribute: str, link: str) -> None:
+    def _handle_unresolved_link(self, element: Element, attribute: str, link: str) -> None:
         """Keep, complete or remove a link or picture whose target is not in the Confluence export.
 
         A full URL stays. A link such as `/display/X` gets the old wiki's address, if that is known.
         Other links, and missing files, become plain text and are reported to the user.
         """
-        omissions, name = self._out.omissions, element.get("alt") or words(element)
+        omissions, name = self._out.omissions, element.get("alt") or element_text(element)
         if "://" in link[:12] or link.startswith(("mailto:", "tel:", "data:", "//")):
-            if host := self.targets.would_find(link):
-                omissions.add(_ABSOLUTE, host)
+            if host := self.targets.guess_wiki_host(link):
+                omissions.add(_OLD_WIKI_LINKS, host)
         elif element.tag == "img" or "attachments/" in link:
             name = name or unquote(posixpath.basename(link.partition("?")[0]))
             omissions.add(_MISSING_FILES, name)
-            become(element, "em", f"({name} was not in the export)")
-        elif self._address and link.startswith("/"):
-            site = "/".join(self._address.split("/")[:3])
-            has_context = link.startswith(self._address.removeprefix(site) + "/")
-            element.set(attribute, (site if has_context else self._address) + link)
+            rewrite_element(element, "em", f"({name} was not in the export)")
+        elif self._wiki_url and link.startswith("/"):
+            site = "/".join(self._wiki_url.split("/")[:3])
+            has_base_path = link.startswith(self._wiki_url.removeprefix(site) + "/")
+            element.set(attribute, (site if has_base_path else self._wiki_url) + link)
         else:
             omissions.add(_MISSING_PAGES, name)
-            become(element, "span")
+            rewrite_element(element, "span")

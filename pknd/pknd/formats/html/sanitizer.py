@@ -14,24 +14,26 @@ import nh3
 from markupsafe import Markup
 
 from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.html.anchors import anchor, anchor_in
-from pknd.formats.html.diagrams import DRAWN
+from pknd.formats.html.anchors import anchor_of_link, normalise_anchor
+from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 
-Find = Callable[[str], "str | None"]
+LinkResolver = Callable[[str], "str | None"]
 """The address of the item that a link in the text means; None where it means none."""
 
-CODE = "hl-"
+CODE_CLASS_PREFIX = "hl-"
 """Beginning of the classes that colour code."""
-_CLASSES = (CODE, "callout", "diagram")
-_PREFIX = "text-"
+_ALLOWED_CLASS_PREFIXES = (CODE_CLASS_PREFIX, "callout", "diagram")
+_ID_PREFIX = "text-"
 """Of ids in texts, so that none is one of the web interface's own."""
-WIDE = "wide"
-_MATH = {
+WIDE_CLASS = "wide"
+_MATH_TAGS = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",
     "mstyle", "msub", "msubsup", "msup", "mtable", "mtd", "mtext", "mtr", "munder", "munderover",
 }  # fmt: skip
-_TAGS = (nh3.ALLOWED_TAGS - {"map", "area"}) | {"input", "section", "audio", "video", "source"} | _MATH
-_ATTRIBUTES: dict[str, set[str]] = {
+_ALLOWED_TAGS = (
+    (nh3.ALLOWED_TAGS - {"map", "area"}) | {"input", "section", "audio", "video", "source"} | _MATH_TAGS
+)
+_ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
     "*": {"lang", "dir", "title", "id"},
     "a": {"href"},
     "source": {"src"},
@@ -51,60 +53,69 @@ _ATTRIBUTES: dict[str, set[str]] = {
     "mo": {"stretchy", "fence", "separator"},
     "mtable": {"columnalign"},
 }
-_PLAYER = {"controls": "", "preload": "none"}
+_PLAYER_ATTRIBUTES = {"controls": "", "preload": "none"}
 """Reading a note fetches no film."""
-_FORCED = {
+_FORCED_ATTRIBUTES = {
     "input": {"disabled": "", "aria-label": "Done"},
     "img": {"loading": "lazy"},
     "pre": {"tabindex": "0"},
-    "audio": _PLAYER,
-    "video": _PLAYER,
+    "audio": _PLAYER_ATTRIBUTES,
+    "video": _PLAYER_ATTRIBUTES,
 }
-WEB = re.compile(r"(?:https?://|mailto:)", re.IGNORECASE)
+EXTERNAL_URL = re.compile(r"(?:https?://|mailto:)", re.IGNORECASE)
 _NAMED_ANCHOR = re.compile(r"<a\s+name=", re.IGNORECASE)
 _LINK_OR_PICTURE = re.compile(r"<(/?a|img)(?:\s[^<>]*)?>", re.IGNORECASE)
-_SOURCE_OR_WORDS = re.compile(r"""\s(src|alt)\s*=\s*("[^"]*"|'[^']*'|[^\s>]+)""", re.IGNORECASE)
+_SRC_OR_ALT = re.compile(r"""\s(src|alt)\s*=\s*("[^"]*"|'[^']*'|[^\s>]+)""", re.IGNORECASE)
 
 
-def text_style() -> bytes:
+def read_text_style_sheet() -> bytes:
     """Read the style sheet for the classes in texts."""
     return (files(__package__) / "texts.css").read_bytes()
 
 
-def cleaned(rendered: str, find: Find, content: Find | None = None) -> Markup:
-    """Clean some HTML. `find` tells where its links lead, and `content` where its pictures and recordings
+def sanitize_html(
+    rendered: str, resolve_link: LinkResolver, resolve_media: LinkResolver | None = None
+) -> Markup:
+    """Clean some HTML.
+
+    `resolve_link` tells where its links lead, and `resolve_media` where its pictures and recordings
     lie, unless that is `/content` below the item."""
 
-    def attribute(tag: str, name: str, value: str) -> str | None:
+    def filter_attribute(tag: str, name: str, value: str) -> str | None:
         if name == "href":
-            if WEB.match(value):
+            if EXTERNAL_URL.match(value):
                 return value
-            address = "" if value.startswith(("#", "[[#")) else find(value)
+            address = "" if value.startswith(("#", "[[#")) else resolve_link(value)
             if address is None:
                 return None
-            return f"{address}#{_PREFIX}{part}" if (part := anchor_in(value)) else address or "#"
+            return f"{address}#{_ID_PREFIX}{part}" if (part := anchor_of_link(value)) else address or "#"
         if name == "src":
-            if value.startswith(DRAWN):
-                return f"data:image/svg+xml;base64,{value.removeprefix(DRAWN)}"
-            address = None if WEB.match(value) else (content or find)(value)
-            return address if content or address is None else f"{address}/content"
+            if value.startswith(DIAGRAM_URL_PREFIX):
+                return f"data:image/svg+xml;base64,{value.removeprefix(DIAGRAM_URL_PREFIX)}"
+            address = None if EXTERNAL_URL.match(value) else (resolve_media or resolve_link)(value)
+            return address if resolve_media or address is None else f"{address}/content"
         if name == "id":
-            return _PREFIX + anchor(value)
+            return _ID_PREFIX + normalise_anchor(value)
         if name == "class":
             return (
-                " ".join(part for part in value.split() if part == WIDE or part.startswith(_CLASSES)) or None
+                " ".join(
+                    part
+                    for part in value.split()
+                    if part == WIDE_CLASS or part.startswith(_ALLOWED_CLASS_PREFIXES)
+                )
+                or None
             )
         return {"type": "checkbox", "tabindex": "0"}.get(name, value)
 
-    clean = nh3.clean(
+    sanitized = nh3.clean(
         _without_web_pictures(_NAMED_ANCHOR.sub("<a id=", rendered)),
-        tags=_TAGS,
-        attributes=_ATTRIBUTES,
-        attribute_filter=attribute,
+        tags=_ALLOWED_TAGS,
+        attributes=_ALLOWED_ATTRIBUTES,
+        attribute_filter=filter_attribute,
         url_schemes={"http", "https", "mailto", "pkn"},
-        set_tag_attribute_values=_FORCED,
+        set_tag_attribute_values=_FORCED_ATTRIBUTES,
     )
-    return Markup(clean)  # noqa: S704 - cleaned just now
+    return Markup(sanitized)  # noqa: S704 - cleaned just now
 
 
 def _without_web_pictures(rendered: str) -> str:
@@ -114,16 +125,16 @@ def _without_web_pictures(rendered: str) -> str:
     """
     is_in_link = False
 
-    def replaced(tag: re.Match[str]) -> str:
+    def replace_tag(tag: re.Match[str]) -> str:
         nonlocal is_in_link
         if tag[1].lower() != "img":
             is_in_link = not tag[1].startswith("/")
             return tag[0]
-        found = _SOURCE_OR_WORDS.findall(tag[0])
-        said = {name.lower(): html.escape(unescape(value.strip("\"'"))) for name, value in found}
-        if not WEB.match(source := said.get("src", "")):
+        pairs = _SRC_OR_ALT.findall(tag[0])
+        attributes = {name.lower(): html.escape(unescape(value.strip("\"'"))) for name, value in pairs}
+        if not EXTERNAL_URL.match(source := attributes.get("src", "")):
             return tag[0]
-        words = said.get("alt") or source
-        return words if is_in_link else f'<a href="{source}">{words}</a>'
+        label = attributes.get("alt") or source
+        return label if is_in_link else f'<a href="{source}">{label}</a>'
 
-    return _LINK_OR_PICTURE.sub(replaced, rendered)
+    return _LINK_OR_PICTURE.sub(replace_tag, rendered)

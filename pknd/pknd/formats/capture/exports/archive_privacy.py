@@ -10,25 +10,25 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
-from pknd.formats.capture.exports.formats import recognise, recognise_text
-from pknd.formats.capture.exports.keep import KEEP_NOTE
-from pknd.formats.capture.exports.layouts import Found, zip_tree
-from pknd.formats.capture.exports.signs import Cut, Program
+from pknd.formats.capture.exports.formats import detect_export_format, detect_text_export
+from pknd.formats.capture.exports.keep import GOOGLE_KEEP_NOTE
+from pknd.formats.capture.exports.layouts import DetectedExport, zip_tree
+from pknd.formats.capture.exports.signs import SourceProgram, TruncatedZipPattern
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.zips import (
     HEAD_BYTES,
-    ZIP_MARK,
-    head_text,
-    is_document,
+    ZIP_MAGIC,
+    decode_head,
     is_encrypted,
     is_visible,
+    is_zipped_document,
     open_zip,
 )
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 
-_ARCHIVE = re.compile(
+_ARCHIVE_MAGIC = re.compile(
     rb"""PK(?:\x03\x04|\x07\x08) | 7z\xbc\xaf | Rar!\x1a | MSCF\0 | xar!\0 | !<arch>\n | StuffIt\ \( | MSWIM\0
     | \x1f[\x8b\x9d] | BZh[1-9]1AY | \xfd7zXZ | \x28\xb5\x2f\xfd | \x04\x22\x4d\x18 | LZIP\x01  # compressed
     | 07070[127][0-9A-Fa-f]{70} | ..-lh[0-7d]- | .{257}ustar(?:\0|\ \ \0)                    # cpio, LHA, tar
@@ -43,66 +43,73 @@ _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\
 """Regex for a first line that rules out an export, so that most notes skip the format detection."""
 
 
-def with_archive_private(parsed: ParsedContent, path: Path) -> ParsedContent:
+def make_private_if_archive(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Make a file private if it is an archive or an export, with a warning that says why. Blocking."""
     if parsed.audience is not None:
         return parsed
     head = read_head(path) if parsed.data is None else parsed.data[:HEAD_BYTES]
     if parsed.media_type == "text/markdown" and _ORDINARY_NOTE.match(head):
         return parsed
-    found = _described(path, head)
-    return parsed if found is None else kept_private(parsed, *found)
+    description = _describe_archive(path, head)
+    return parsed if description is None else mark_private(parsed, *description)
 
 
 def is_archive_or_export(path: Path) -> bool:
     """Tell whether a file is an archive or an export, which an import keeps private. Blocking."""
-    return _described(path, read_head(path)) is not None
+    return _describe_archive(path, read_head(path)) is not None
 
 
-def kept_private(parsed: ParsedContent, what: str, advice: str = "") -> ParsedContent:
+def mark_private(parsed: ParsedContent, description: str, advice: str = "") -> ParsedContent:
     """Return a copy of an imported file's data that is marked private, with a warning for the user.
 
-    The warning says `what` the file is, such as "an archive", and gives the `advice` on how to import it.
+    The warning says `description` the file is, such as "an archive", and gives the `advice` on how to import
+    it.
     """
-    reason = Notice(f"{what} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
-    ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
-    warning = f"it stays private, because {reason}; {ways}"
+    reason = Notice(f"{description} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
+    options = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
+    warning = f"it stays private, because {reason}; {options}"
     return replace(parsed, audience=PRIVATE, audience_reason=reason, warnings=(*parsed.warnings, warning))
 
 
-def part_of_export(parsed: ParsedContent, export: Found, *, is_told: bool) -> ParsedContent:
+def mark_export_part_private(
+    parsed: ParsedContent, export: DetectedExport, *, already_warned: bool
+) -> ParsedContent:
     """Mark an imported file as private, because it is one of the files of another program's export.
 
-    A warning is added, unless `is_told` says that the user already got one.
+    A warning is added, unless `already_warned` says that the user already got one.
     """
     if parsed.audience == PRIVATE and parsed.circle is None:
         return parsed
-    found = kept_private(parsed, f"a part of an export of {export.program.name}", _cure(export))
-    return replace(found, circle=None, warnings=parsed.warnings if is_told else found.warnings)
+    private_copy = mark_private(
+        parsed, f"a part of an export of {export.program.name}", _export_advice(export)
+    )
+    return replace(
+        private_copy, circle=None, warnings=parsed.warnings if already_warned else private_copy.warnings
+    )
 
 
-def unpacked_omission(export: Found) -> OmissionKind:
+def private_export_omission(export: DetectedExport) -> OmissionKind:
     """Build the message for an import's report that files from another program's export were kept private.
 
     It reads like "files of an export of Slack: kept private, because…".
     """
-    what = f"of an export of {export.program.name}"
-    outcome = f"kept private, because it may hold {export.program.holds}"
-    cure = _cure(export) or "pkn cannot read it"
-    if any(map(is_visible, export.others - export.members)):
-        cure += "; move any files of your own out of its folder"
-    return OmissionKind(f"file {what}", f"files {what}", outcome, cure)
+    origin = f"of an export of {export.program.name}"
+    outcome = f"kept private, because it may hold {export.program.private_content}"
+    advice = _export_advice(export) or "pkn cannot read it"
+    if any(map(is_visible, export.extra_names - export.members)):
+        advice += "; move any files of your own out of its folder"
+    return OmissionKind(f"file {origin}", f"files {origin}", outcome, advice)
 
 
-def _cure(export: Found) -> str:
-    if (known := export.layout.format) is not None:
-        return f"import the export's own folder to get its {known.entry}s"
+def _export_advice(export: DetectedExport) -> str:
+    if (export_format := export.layout.format) is not None:
+        return f"import the export's own folder to get its {export_format.entry_noun}s"
     return _archive_advice(export.program)
 
 
-def _archive_advice(program: Program) -> str:
-    is_read = any(sign.format for sign in program.signs if not isinstance(sign, Cut))
-    return "import the program's own archive" if is_read else ""
+def _archive_advice(program: SourceProgram) -> str:
+    is_supported = any(sign.format for sign in program.signs if not isinstance(sign, TruncatedZipPattern))
+    return "import the program's own archive" if is_supported else ""
 
 
 def is_kept_private(parsed: ParsedContent) -> bool:
@@ -110,29 +117,31 @@ def is_kept_private(parsed: ParsedContent) -> bool:
     return NoticeCode.UNREAD_ARCHIVE.matches(parsed.audience_reason)
 
 
-def _described(path: Path, head: bytes) -> tuple[str, str] | None:
+def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
     """Describe an archive or export for a warning, such as "an archive that pkn does not understand".
 
     Also return advice on importing it, or "". Return None for other files. `head` is the file's first bytes.
     """
-    name, text = path.name.lower(), head_text(head)
-    if head.startswith(ZIP_MARK):
-        if is_document(path) and _program_in(path) is None:
+    name, text = path.name.lower(), decode_head(head)
+    if head.startswith(ZIP_MAGIC):
+        if is_zipped_document(path) and _detect_program(path) is None:
             return None
     elif name.endswith(_COMPRESSED_PICTURES):
         return None
-    is_archive = _ARCHIVE.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
+    is_archive = _ARCHIVE_MAGIC.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
     # Keep writes each note twice, and only the JSON says that it is in the trash.
-    if name.endswith(".html") and KEEP_NOTE.match(twin := head_text(read_head(path.with_suffix(".json")))):
-        text = twin
-    program, known = (None, recognise(path)) if is_archive else recognise_text(text)
-    if known is not None:
+    if name.endswith(".html") and GOOGLE_KEEP_NOTE.match(
+        json_text := decode_head(read_head(path.with_suffix(".json")))
+    ):
+        text = json_text
+    program, export_format = (None, detect_export_format(path)) if is_archive else detect_text_export(text)
+    if export_format is not None:
         return (
-            f"an export that was not unpacked ({known.name})",
-            f"import it by name to get its {known.entry}s",
+            f"an export that was not unpacked ({export_format.name})",
+            f"import it by name to get its {export_format.entry_noun}s",
         )
     if is_archive:
-        program = _program_in(path) if head.startswith(ZIP_MARK) else None
+        program = _detect_program(path) if head.startswith(ZIP_MAGIC) else None
         return f"an {f'export of {program.name}' if program else 'archive'} that pkn does not understand", ""
     if program and not name.endswith((".ipynb", ".canvas", ".excalidraw")):
         if advice := _archive_advice(program):
@@ -141,10 +150,10 @@ def _described(path: Path, head: bytes) -> tuple[str, str] | None:
     return ("an export that pkn does not understand", "") if name.endswith(_EXPORT_SUFFIXES) else None
 
 
-def _program_in(path: Path) -> Program | None:
+def _detect_program(path: Path) -> SourceProgram | None:
     try:
         with open_zip(path, path.name, checked=False) as archive:
-            found = () if is_encrypted(archive) else zip_tree(archive).exports_below()
-            return next((one.program for one in found), None)
+            exports = () if is_encrypted(archive) else zip_tree(archive).find_exports_below()
+            return next((export.program for export in exports), None)
     except CaptureError:
         return None

@@ -16,16 +16,16 @@ from pathlib import Path
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.values import value_class
-from pknd.formats.capture.notes.stated_tags import cleaned
+from pknd.formats.capture.notes.stated_tags import validate_tags
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 
-NOTE_NAME = ".pkn-export.json"
+MANIFEST_NAME = ".pkn-export.json"
 MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 """Limit on a manifest's size, enough for a million files."""
 
 
 @value_class
-class NotedFields:
+class ExportedFields:
     """Metadata of an exported file that cannot hold front matter, such as a picture."""
 
     title: str
@@ -38,12 +38,12 @@ class NotedFields:
 
 
 @value_class
-class NotedFile:
+class ManifestEntry:
     """Entry for one file in the manifest that `pkn export` writes."""
 
     item: str
     digest: str  # SHA-256 of the file, in hex.
-    fields: NotedFields | None = None
+    fields: ExportedFields | None = None
     version: str | None = None
     author: str | None = None
     expires: int | None = None
@@ -53,83 +53,85 @@ class NotedFile:
 
 
 @value_class
-class ExportNote:
+class ExportManifest:
     """Manifest (`.pkn-export.json`) that lists the files that `pkn export` wrote into one folder."""
 
-    files: Mapping[str, NotedFile] = field(default_factory=dict)
+    files: Mapping[str, ManifestEntry] = field(default_factory=dict)
     folders: tuple[str, ...] = ()  # set only for the top folder
 
 
-_DAMAGED = ExportNote()
+_DAMAGED_MANIFEST = ExportManifest()
 
 
-def read_note(folder: Path) -> ExportNote:
+def read_manifest(folder: Path) -> ExportManifest:
     """Read a folder's export manifest. Return an empty one if it is missing or unreadable. Blocking."""
     try:
-        return _read_strictly(folder / NOTE_NAME)
+        return _read_or_raise(folder / MANIFEST_NAME)
     except OSError:
-        return ExportNote()
+        return ExportManifest()
 
 
-def _read_strictly(path: Path) -> ExportNote:
-    about = path.stat()
-    if (note := _read(path, about.st_mtime_ns, about.st_size)) is _DAMAGED:
+def _read_or_raise(path: Path) -> ExportManifest:
+    file_stat = path.stat()
+    if (manifest := _read_cached(path, file_stat.st_mtime_ns, file_stat.st_size)) is _DAMAGED_MANIFEST:
         raise OSError(errno.EIO, "it is damaged", path)
-    return note
+    return manifest
 
 
 @word_cache(maxsize=4)
-def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
-    return _DAMAGED if size > MAX_MANIFEST_BYTES else parse_note(path.read_bytes())
+def _read_cached(path: Path, mtime_ns: int, size: int) -> ExportManifest:
+    return _DAMAGED_MANIFEST if size > MAX_MANIFEST_BYTES else parse_manifest(path.read_bytes())
 
 
-def parse_note(data: bytes) -> ExportNote:
+def parse_manifest(data: bytes) -> ExportManifest:
     try:
-        return from_json(ExportNote, json.loads(data))
+        return from_json(ExportManifest, json.loads(data))
     except (ValueError, RecursionError, BadShape):
-        return _DAMAGED
+        return _DAMAGED_MANIFEST
 
 
-def note_text(note: ExportNote) -> str:
+def serialise_manifest(manifest: ExportManifest) -> str:
     """Serialize an export manifest as JSON, with one line for each file so that it diffs well."""
     files = ",\n".join(
-        f" {json.dumps(name)}: {json.dumps(to_json(one, defaults=False))}"
-        for name, one in sorted(note.files.items())
+        f" {json.dumps(name)}: {json.dumps(to_json(entry, defaults=False))}"
+        for name, entry in sorted(manifest.files.items())
     )
-    return f'{{"folders": {json.dumps(sorted(note.folders))},\n"files": {{\n{files}\n}}}}\n'
+    return f'{{"folders": {json.dumps(sorted(manifest.folders))},\n"files": {{\n{files}\n}}}}\n'
 
 
-def with_noted_fields(parsed: ParsedContent, path: Path) -> ParsedContent:
+def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking.
 
     Raises:
         OSError: the manifest is unreadable, and the file itself names no readers.
     """
     # Few folders have a note, and pathlib takes five times as long to tell.
-    if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
+    if not os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK):
         return parsed
-    note = read_note(path.parent) if parsed.audience else _read_strictly(path.with_name(NOTE_NAME))
-    noted = note.files.get(os.fsencode(path.name).decode("utf-8", "replace"))
-    if noted is None or (said := noted.fields) is None:
+    manifest = (
+        read_manifest(path.parent) if parsed.audience else _read_or_raise(path.with_name(MANIFEST_NAME))
+    )
+    entry = manifest.files.get(os.fsencode(path.name).decode("utf-8", "replace"))
+    if entry is None or (fields := entry.fields) is None:
         return parsed
-    if parsed.audience is None and said.audience not in ("public", "trusted", "private"):
-        parsed = replace(parsed, audience="private", circle=said.audience)
+    if parsed.audience is None and fields.audience not in ("public", "trusted", "private"):
+        parsed = replace(parsed, audience="private", circle=fields.audience)
     return replace(
-        with_fields(parsed, said),
-        audience=parsed.audience or said.audience,  # The file's own audience wins.
-        audience_reason=parsed.audience_reason or f"it was exported as {said.audience}",
+        with_exported_fields(parsed, fields),
+        audience=parsed.audience or fields.audience,  # The file's own audience wins.
+        audience_reason=parsed.audience_reason or f"it was exported as {fields.audience}",
     )
 
 
-def with_fields(parsed: ParsedContent, said: NotedFields) -> ParsedContent:
+def with_exported_fields(parsed: ParsedContent, fields: ExportedFields) -> ParsedContent:
     """Give a file its exported fields, except for the audience."""
     return replace(
         parsed,
-        kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else parsed.kind,
-        title=said.title,
-        stated_title=said.title,
-        tags=cleaned(said.tags)[0],
-        lang=said.lang,
-        dated=said.date,
-        url=said.url,
+        kind=ItemKind(fields.kind) if fields.kind in frozenset(ItemKind) else parsed.kind,
+        title=fields.title,
+        stated_title=fields.title,
+        tags=validate_tags(fields.tags)[0],
+        lang=fields.lang,
+        dated=fields.date,
+        url=fields.url,
     )

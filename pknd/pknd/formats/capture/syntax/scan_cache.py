@@ -9,15 +9,15 @@ from typing import TypeVar
 from pknd.base.memo import Memo, Slot
 
 T = TypeVar("T")
-_RECENT = Memo(2 * 1024 * 1024)
+_SCAN_CACHE = Memo(2 * 1024 * 1024)
 _ENTRY_BYTES = 130
 
 
-def scanned(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
+def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
     """Scan a text, unless that was done lately. A scan returns offsets and no words, which may be erased."""
     digest = blake2b(text.encode("utf-8", "surrogatepass"), digest_size=16).digest()
-    slot: Slot[list[T]] = _RECENT.slot((scan, digest, options))
-    if (found := slot.value) is None:
-        found = scan(text, *options)
-        slot.keep(found, _ENTRY_BYTES * len(found))
-    return found.copy()
+    slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))
+    if (results := slot.value) is None:
+        results = scan(text, *options)
+        slot.keep(results, _ENTRY_BYTES * len(results))
+    return results.copy()

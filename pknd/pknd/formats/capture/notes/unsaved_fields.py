@@ -1,0 +1,54 @@
+"""Warnings about front matter fields that pkn does not save.
+
+Unlike an imported file, a text that the user typed has no other copy, so these fields would be lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pknd.formats.capture.fields.audience import affects_audience
+from pknd.formats.capture.fields.front_matter import FrontMatter, read_front_matter
+from pknd.formats.capture.fields.lines import FENCES
+from pknd.formats.capture.fields.parsing import Field
+from pknd.formats.capture.notes.stated_fields import extract_metadata
+from pknd.formats.capture.syntax.comments import without_comments
+
+_METADATA_ATTRIBUTES = ("title", "tags", "lang", "dated", "url", "kind")
+_MAX_QUOTED_CHARS = 2000
+
+
+def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = None) -> tuple[str, ...]:
+    """Return a warning that quotes the front matter lines that pkn discards, so the user can restore them.
+
+    By default these are the lines that pkn has no use for. With `overridden=["title"]`, quote only the lines
+    that set the title, because the caller uses another title.
+    """
+    front_matter = read_front_matter(text)
+    if front_matter.body == text or front_matter.is_exported:
+        return ()
+    block = text[: text.rindex(front_matter.body)] if front_matter.body else text
+    field_by_line, lines, field = {entry.line: entry for entry in front_matter.entries}, [], None
+    for number, line in enumerate(block.splitlines(), 1):
+        field = field_by_line.get(number, field)
+        if line.strip() in ("", "...", "{", "}", *FENCES):
+            continue
+        is_comment = field is None or line.startswith("#") or without_comments(line) != line
+        attributes = set() if field is None or is_comment else _attributes_set_by(field)
+        if not attributes if overridden is None else attributes.intersection(overridden):
+            lines.append(f'"{line.strip()}"')
+    if not lines:
+        return ()
+    quoted = ", ".join(lines)
+    quoted = quoted if len(quoted) <= _MAX_QUOTED_CHARS else f"{quoted[:_MAX_QUOTED_CHARS]}…"
+    advice = "; to keep such lines, write them below a heading" if overridden is None else ""
+    return (f"these fields at the top of the text were not saved: {quoted}{advice}",)
+
+
+def _attributes_set_by(field: Field) -> set[str]:
+    metadata, defaults = extract_metadata(FrontMatter([field], "")), extract_metadata(FrontMatter([], ""))
+    attributes = {name for name in _METADATA_ATTRIBUTES if getattr(metadata, name) != getattr(defaults, name)}
+    if (field.name, field.value) == ("kind", defaults.kind):
+        attributes.add("kind")
+    # A field with a warning of its own needs no second one.
+    return attributes | ({"other"} if affects_audience(field.name) or metadata.warnings else set())

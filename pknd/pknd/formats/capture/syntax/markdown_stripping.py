@@ -1,0 +1,244 @@
+"""Conversion of Markdown to plain text for titles and excerpts."""
+
+# The input may be any fragment of a text. A parser needs the whole text, so this uses regular expressions.
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from typing import TypeAlias
+
+from pknd.formats.capture.syntax.blocks import Stretch, StretchKind
+from pknd.formats.capture.syntax.code import find_inline_code, find_non_prose
+from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.traced_text import TracedText
+
+_Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
+"""Rewrite rule: a substring that must be present, a pattern, and its replacement."""
+
+_LINK_TARGET = r"\((?>[^()\n]++|\([^()\n]*+\))*+(?:\)|\Z)"
+_LINK_TEXT = r"((?>[^\[\]]++|\[[^\[\]]*+\])*+)"
+# Only elements of HTML: the <T> of Vec<T> is none.
+_INLINE_TAGS = "a|abbr|b|big|cite|code|del|em|font|i|ins|kbd|mark|s|samp|small|span|strong|sub|sup|tt|u|var"
+_SEPARATING_TAGS = (
+    "aside|audio|blockquote|br|center|dd|details|div|dl|dt|figcaption|figure|h[1-6]|hr|iframe|img|li|ol|p"
+    "|path|picture|pre|section|source|summary|svg|table|tbody|td|th|thead|tr|ul|video"
+)
+_INLINE_TAG_PATTERN = re.compile(rf"</?(?:{_INLINE_TAGS})(?:\s[^<>]*)?/?>")
+_LINK_DEFINITION = re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
+_BLOCK_RULES: Sequence[_Rule] = (
+    # A passage begins inside of a link.
+    ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
+    (">", re.compile(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
+    # Lines of marks alone: fences, rules, underlines of headings, the lines below the heads of tables.
+    ("", re.compile(r"^[ \t]*(?:(?:```|~~~|:::)[^\n`]*|[-=*_|:+][-=*_|:+ \t]{2,})\r?$", re.MULTILINE), ""),
+    ("]:", _LINK_DEFINITION, ""),
+    ("!!!", re.compile(r'^ *!!! +\w+(?: +"(.*)")?', re.MULTILINE), r"\1"),
+    ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
+    ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
+)
+_PICTURE_RULES: Sequence[_Rule] = (
+    ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\]{_LINK_TARGET}"), ""),
+)
+_INLINE_RULES: Sequence[_Rule] = (
+    ("<!--", re.compile(r"<!--(?:(?!<!--).)*?-->", re.DOTALL), ""),
+    ("<s", re.compile(r"<(script|style)\b[^<>]*>(?:(?!<\1).)*?</\1>", re.DOTALL), ""),
+    # Anchors and footnotes.
+    ("{", re.compile(r"\{ ?[#:.][^{}\n]*\}(?=[ \t]*\r?$)", re.MULTILINE), ""),
+    ("^", re.compile(r"(?<!\S)\^[\w-]+(?=[ \t]*\r?$)|\[\^[\w-]+\]:?", re.MULTILINE), ""),
+    # Links and pictures keep their words.
+    ("![", re.compile(rf"!\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
+    ("](", re.compile(rf"\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
+    ("[[", re.compile(r"!?\[\[(?:[^\[\]|\n]*\||#)?([^\[\]\n]+)\]\]"), r"\1"),
+    ("][", re.compile(r"!?\[(?<![A-Za-z0-9_]\[)([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
+    ("<", re.compile(r"<((?:https?://|mailto:|[\w.+-]+@)[^<>\s]+)>"), r"\1"),
+    ("</", _INLINE_TAG_PATTERN, ""),
+    ("<", re.compile(rf"</?(?:{_SEPARATING_TAGS})(?:\s[^<>]*)?/?>"), " "),
+    ("**", re.compile(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
+    ("__", re.compile(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
+    ("*", re.compile(r"\*(?<![\w*]\*)(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
+    ("_", re.compile(r"_(?<!\w_)(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
+    ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
+    ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
+)
+_AMBIGUOUS_RULES: Sequence[_Rule] = (
+    ("*", re.compile(r"\*(?=\S)([^*\n]+)(?<=\S)\*"), r"\1"),
+    ("\\", re.compile(r"\\(?=\r?\n)"), ""),
+    ("<wbr", re.compile(r"<wbr ?/?>"), ""),
+    ("|", re.compile(r"(?<=\s)\|(?=\s)"), " "),
+    ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
+)
+"""Signs that may be syntax. An excerpt keeps them, and a search for words looks past them."""
+_SEARCH_RULES: Sequence[_Rule] = (
+    # A picture in the web is shown as a link with its words.
+    ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
+    ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
+    *_INLINE_RULES,
+    *_AMBIGUOUS_RULES,
+    # The other half of these stands in another passage, or they stand within a word.
+    ("](", re.compile(rf"\]{_LINK_TARGET}"), ""),
+    ("<", _INLINE_TAG_PATTERN, ""),
+    ("", re.compile(r"[\[\]*]"), ""),
+)
+_FENCE_LABEL = re.compile(r"```\w[^`\n]*+$", re.MULTILINE)
+_WORD_CHANGING_MARKUP = re.compile(
+    r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]\w]|(?<=\[)(?:\^|x\])|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
+    r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
+    rf"|(?<=<)(?:[!/]|(?:{_INLINE_TAGS}|{_SEPARATING_TAGS}|wbr)[\s/>]))"
+)
+"""Markup that has words of its own, or stands within a word."""
+_ESCAPED_CHAR = re.compile(r"\\([!-/:-@\[-`{-~])")
+_SYNTAX_CHARS = "!#*+-:<=>[\\]^_`{|~"
+_MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS)))
+"""Unicode's noncharacters. They stand in for the signs that are no syntax, while syntax is stripped."""
+_MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
+_ANY_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
+"""Quick test for any Markdown syntax. Most titles and passages have none."""
+_LITERAL = re.compile(
+    r"\\(?P<escaped>[!-/:-@\[-`{}~])|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)"
+)
+_LITERAL_MARKS = ("\\", "<code>", "&")
+_DELIMITER = "\0"
+"""Delimiter of the numbered placeholder that protects code while syntax is stripped."""
+_PLACEHOLDER = re.compile(f"{_DELIMITER}([0-9]+){_DELIMITER}")
+_TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
+
+_BLOCK_SYNTAX_HINT = re.compile(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
+"""Most passages are lines of one paragraph, which need no scan for blocks."""
+_CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
+
+
+def without_conflict_marks(text: str) -> str:
+    """Remove the `<<<<<<<`, `=======` and `>>>>>>>` lines of merge conflicts, and keep both sides' text."""
+    has_marks = "<<<<<<<" in text or ">>>>>>>" in text
+    # Git's marks have names, and a text that quotes them keeps all three.
+    is_merged = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))
+    return _CONFLICT_MARK.sub("", text) if is_merged else text
+
+
+def plain_inline(text: str) -> str:
+    """Strip inline Markdown syntax and pictures from one line."""
+    return _strip_syntax(text, (*_PICTURE_RULES, *_INLINE_RULES), has_blocks=False)
+
+
+def plain_markdown(text: str) -> str:
+    """Convert Markdown to plain text."""
+    # Pictures' alt text stays, since searches match it.
+    return _strip_syntax(text, (*_BLOCK_RULES, *_INLINE_RULES))
+
+
+def plain_prose(text: str) -> str:
+    """Strip Markdown syntax, pictures and table borders."""
+    return _strip_syntax(
+        text, (*_BLOCK_RULES, *_PICTURE_RULES, *_INLINE_RULES, ("|", _TABLE_ROW, _join_cells))
+    )
+
+
+def visible_words(passage: str) -> str:
+    """Strip the markup of a passage if readers see other words than its source has. Otherwise return it."""
+    if "```" in passage:
+        passage = _FENCE_LABEL.sub("```", passage)
+    if "]:" in passage:
+        passage = _LINK_DEFINITION.sub("", passage)
+    return (
+        _strip_syntax(passage, _SEARCH_RULES, has_blocks=False)
+        if _WORD_CHANGING_MARKUP.search(passage)
+        else passage
+    )
+
+
+def markup_stripper(media_type: str) -> Callable[[str], str] | None:
+    """Return `visible_words` for Markdown. Other texts are searched as they stand."""
+    return visible_words if media_type.startswith("text/markdown") else None
+
+
+def traced_markdown(text: str) -> TracedText:
+    """Strip the syntax of a whole text, and keep track of each character. Entities stay."""
+    traced = TracedText(text)
+    if _ANY_SYNTAX.search(text) is None:
+        return traced
+    parts, backtick_edits, offset = list[str](), list[tuple[int, int, str]](), 0
+    for begin, end, kind in _code_in(text) if "`" in text or "~~~" in text else ():
+        code = text[begin:end]
+        parts += [text[offset:begin], code.translate(_MASK_TABLE)]
+        if kind is StretchKind.INLINE_CODE:
+            backtick_count = len(code) - len(code.lstrip("`"))
+            backtick_edits += [(begin, begin + backtick_count, ""), (end - backtick_count, end, "")]
+        offset = end
+    traced = TracedText("".join([*parts, text[offset:]])).with_edits(backtick_edits)
+    traced = traced.with_edits(
+        (*match.span(), match[1].translate(_MASK_TABLE)) for match in _ESCAPED_CHAR.finditer(traced.text)
+    )
+    for hint, pattern, replacement in (*_BLOCK_RULES, *_INLINE_RULES, *_AMBIGUOUS_RULES):
+        if hint in traced.text:
+            traced = traced.with_edits(
+                edit
+                for match in pattern.finditer(traced.text)
+                for edit in _edits_for_match(match, replacement)
+            )
+    for mask, char in zip(_MASK_CHARS, _SYNTAX_CHARS, strict=True):
+        traced.text = traced.text.replace(mask, char)
+    return traced
+
+
+def _edits_for_match(match: re.Match[str], replacement: object) -> list[tuple[int, int, str]]:
+    if replacement == r"\1" and match[1] is not None:
+        return [(match.start(), match.start(1), ""), (match.end(1), match.end(), "")]
+    return [(*match.span(), " " if replacement == " " else "")]
+
+
+def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True) -> str:
+    if _ANY_SYNTAX.search(text) is None:
+        return text
+    literals: dict[str, str] = {}
+
+    def restore_literals(part: str) -> str:
+        return _PLACEHOLDER.sub(lambda placeholder: literals.get(placeholder[1], ""), part)
+
+    def protect(literal: str) -> str:
+        literals[number := str(len(literals))] = literal
+        return f"{_DELIMITER}{number}{_DELIMITER}"
+
+    def protect_match(match: re.Match[str]) -> str:
+        return protect(
+            match["escaped"] or restore_literals(unescape(match["element"] or match["entity"] or ""))
+        )
+
+    text = without_conflict_marks(text.replace(_DELIMITER, ""))
+    if "`" in text or "~~~" in text:
+        parts, offset = [], 0
+        for begin, end, kind in _code_in(text) if has_blocks else find_inline_code(text, 0, len(text)):
+            code = text[begin:end]
+            code_text = (
+                "".join(code.splitlines(keepends=True)[1:-1])
+                if kind is StretchKind.FENCED
+                else code.strip("`")
+            )
+            parts += [text[offset:begin], protect(code_text)]
+            offset = end
+        text = "".join([*parts, text[offset:]])
+    if any(hint in text for hint in _LITERAL_MARKS):
+        text = _LITERAL.sub(protect_match, text)
+    for hint, pattern, replacement in rules:
+        if hint in text:
+            text = pattern.sub(replacement, text)
+    return restore_literals(text.replace("\\|", "|"))
+
+
+def _code_in(fragment: str) -> Iterator[Stretch]:
+    """Find the code of a fragment. Its indentation may be a list's, and a lone fence may be a closing one."""
+    if not _BLOCK_SYNTAX_HINT.search(f"\n{fragment.strip()}"):
+        yield from find_inline_code(fragment, 0, len(fragment))
+        return
+    for stretch in find_non_prose(fragment, has_indented_code=False):
+        if stretch.kind in (StretchKind.FENCED, StretchKind.INLINE_CODE):
+            yield stretch
+        elif stretch.kind is StretchKind.UNCLOSED:
+            next_line = fragment.find("\n", stretch.begin, stretch.end) + 1 or stretch.end
+            yield from find_inline_code(fragment, next_line, stretch.end)
+        elif stretch.kind is StretchKind.HTML:
+            yield from find_inline_code(fragment, stretch.begin, stretch.end)
+
+
+def _join_cells(row: re.Match[str]) -> str:
+    return " · ".join(filter(None, map(str.strip, re.split(r"(?<!\\)\|", row[0]))))

@@ -1,0 +1,55 @@
+"""Text that knows where each of its characters stands in the source."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections.abc import Iterable
+from urllib.parse import unquote
+
+from pknd.formats.capture.syntax.entities import unescape
+
+_ENCODED_CHAR = re.compile(
+    r"&#?\w{1,30};|%[0-7][0-9a-fA-F]|%[c-fC-F][0-9a-fA-F](?:%[89abAB][0-9a-fA-F]){1,3}"
+    r"|[\xad\u200b\u200e\u200f\u2060\ufeff]"
+)
+_INVISIBLE_CHARS = "\xad\u200b\u200e\u200f\u2060\ufeff"
+
+
+class TracedText:
+    """A source, or the result of replacing parts of another traced text."""
+
+    def __init__(self, text: str, parent: TracedText | None = None) -> None:
+        self.text, self._parent = text, parent
+        self._edits: list[tuple[int, int, int, int]] = []
+        """Each replacement's beginning and end here, then those of the replaced part."""
+
+    def with_edits(self, edits: Iterable[tuple[int, int, str]]) -> TracedText:
+        """Replace parts, which are given in order."""
+        edited, parts, offset, length = TracedText("", self), list[str](), 0, 0
+        for begin, end, replacement in edits:
+            parts += [self.text[offset:begin], replacement]
+            length += begin - offset + len(replacement)
+            edited._edits.append((length - len(replacement), length, begin, end))
+            offset = end
+        edited.text = "".join([*parts, self.text[offset:]])
+        return edited if parts else self
+
+    def decoded(self) -> TracedText:
+        """Undo entities and percent-encoding, and leave out invisible characters."""
+        return self.with_edits(
+            (*match.span(), plain)
+            for match in _ENCODED_CHAR.finditer(self.text)
+            if (plain := unescape(unquote(match[0])).strip(_INVISIBLE_CHARS)) != match[0]
+        )
+
+    def source_span(self, offset: int) -> tuple[int, int]:
+        """Return the beginning and the end of one character in the source."""
+        if self._parent is None:
+            return offset, offset + 1
+        if edit_count := bisect_right(self._edits, offset, key=lambda edit: edit[0]):
+            _, new_end, begin, end = self._edits[edit_count - 1]
+            if offset < new_end:
+                return self._parent.source_span(begin)[0], self._parent.source_span(end - 1)[1]
+            offset += end - new_end
+        return self._parent.source_span(offset)

@@ -1,0 +1,122 @@
+"""Frames around the wordings of a conflict, and buttons that choose among them."""
+
+from __future__ import annotations
+
+import html
+import re
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from markupsafe import Markup
+
+from pkn_protocol.text.conflicts import (
+    BEGIN_MARKER,
+    ConflictBlock,
+    conflicts_by_name,
+    find_conflicts,
+    split_lines,
+)
+
+EMPTY_WORDING_HTML = "<p><em>(nothing)</em></p>"
+FRAME_START, SIDE_START = '<div class="callout-wordings">', '<div class="callout-wording">'
+_BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
+
+
+class MergedVersion(NamedTuple):
+    owner: str
+    """As in "Keep Bruno's" and "Keep yours"."""
+    text: str
+
+
+def conflict_frame(conflict: ConflictBlock, task_mark: str) -> list[str]:
+    """Return the HTML before, between and behind the wordings of a place.
+
+    `task_mark` leaves room for buttons.
+    """
+    count = len(conflict.wordings)
+
+    def placeholder(choice: object) -> str:
+        return f'<p><input value="{task_mark}-keep-{conflict.begin}-{choice}"></p>' if task_mark else ""
+
+    title = f"<p><strong>{'Two' if count == 2 else count} wordings, written at the same time</strong></p>"
+    return [
+        f"{FRAME_START}{title}{SIDE_START}",
+        *(f"{placeholder(index)}</div>{SIDE_START}" for index in range(count - 1)),
+        f"{placeholder(count - 1)}</div>{placeholder('all')}</div>\n",
+    ]
+
+
+def render_with_frames(text: str, render: Callable[[str], str], task_mark: str = "") -> str:
+    """Render a text in pieces, for formats whose lines do not depend on each other."""
+    lines, parts, next_line = split_lines(text), list[str](), 0
+
+    def render_lines(numbers: Sequence[int]) -> str:
+        piece = "".join(lines[index] for index in numbers)
+        return render(piece) if piece.strip() else ""
+
+    for conflict in find_conflicts(lines):
+        first, *others = conflict_frame(conflict, task_mark)
+        parts += [render_lines(range(next_line, conflict.begin)), first]
+        parts += [
+            (render_lines(wording) or EMPTY_WORDING_HTML) + end
+            for wording, end in zip(conflict.wordings, others, strict=True)
+        ]
+        next_line = conflict.end
+    return "".join([*parts, render_lines(range(next_line, len(lines)))]) if parts else render(text)
+
+
+def render_verbatim(text: str, task_mark: str = "") -> str:
+    """Show a text letter by letter."""
+    return render_with_frames(text, lambda piece: f"<pre><code>{html.escape(piece)}</code></pre>", task_mark)
+
+
+def prepend_notice(markup: str, notice: str) -> str:
+    """Put a sentence about the versions that a text lacks above it."""
+    return (
+        f'<blockquote class="callout"><p>{html.escape(notice)}</p></blockquote>{markup}' if notice else markup
+    )
+
+
+def add_choice_buttons(
+    sanitized: Markup, text: str, task_mark: str, item_id: str, versions: Sequence[MergedVersion]
+) -> Markup:
+    """Put buttons where `conflict_frame` has left room. They belong to the form "tasks".
+
+    `versions` are those that were merged into the text.
+    """
+    if f"{task_mark}-keep-" not in sanitized:
+        return sanitized
+    lines = split_lines(text)
+    conflicts = {conflict.begin: (name, conflict) for name, conflict in conflicts_by_name(lines).items()}
+
+    def make_button(placeholder: re.Match[str]) -> str:
+        if int(placeholder[1]) not in conflicts:
+            return ""
+        name, conflict = conflicts[int(placeholder[1])]
+        wordings = ["".join(lines[index] for index in wording).strip() for wording in conflict.wordings]
+        owners = dict(enumerate(_wording_owners(wordings, versions)))
+        if placeholder[2] == "all":
+            label = "both" if len(wordings) == 2 else "all"
+        else:
+            label = owners.get(int(placeholder[2])) or "this one"
+        return _BUTTON.format(item_id, f"{name}.{placeholder[2]}", f"Keep {label}")
+
+    return Markup(re.sub(rf'<input value="{task_mark}-keep-(\d+)-(\d+|all)"[^<>]*>', make_button, sanitized))  # noqa: S704
+
+
+def _wording_owners(wordings: Sequence[str], versions: Sequence[MergedVersion]) -> list[str | None]:
+    """Name the version that each wording comes from, where only one has its words."""
+    # A version with marks has taken over other people's wordings.
+    if len({version.owner for version in versions}) < len(versions) or any(
+        BEGIN_MARKER in version.text for version in versions
+    ):
+        return []
+    candidates = [
+        [version.owner for version in versions if wording and wording in version.text] for wording in wordings
+    ]
+    owners = [names[0] if len(names) == 1 else None for names in candidates]
+    unmatched = [version.owner for version in versions if version.owner not in owners]
+    # A deletion has no words, and a shortened sentence may stand in both versions.
+    if len(versions) == len(wordings) and len(unmatched) == 1 == owners.count(None):
+        return [owner or unmatched[0] for owner in owners]
+    return owners if len(set(owners)) == len(owners) else []

@@ -1,0 +1,329 @@
+"""The differences between two cleaned texts, marked in their paragraphs, lists and table cells."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from difflib import SequenceMatcher
+from itertools import groupby
+from typing import NamedTuple
+
+from markupsafe import Markup
+
+from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.html.conflict_frames import FRAME_START, SIDE_START
+
+_MAX_STEPS = 6_000_000
+"""Pairs of words or blocks compared for one view. Beyond that, whole blocks count as replaced."""
+_MAX_DEPTH = 40
+"""Deeper elements are compared as a whole."""
+_MIN_SIMILARITY = 0.4
+"""The share of words that makes one block an edit of another."""
+_MIN_FOLDED_BLOCKS = 3
+_AUTOJUNK_THRESHOLD = 200
+"""In longer rows of words the matcher does not begin at frequent ones, which would take cubic time."""
+# Cleaning has closed each element, and has written each tag in one way.
+_TAG_OR_TEXT = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
+_WORD = lazy_pattern(
+    r"&#?\w+;|\s+|\d++(?>[.,:]\d++)++|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.",
+    re.DOTALL,
+)
+_ID = re.compile(r' id="[^"]*"|("[^"]*")')
+_ATTRIBUTE = re.compile(r' [a-z-]+="[^"]*"')
+_VOID_ELEMENTS = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
+_ATOMIC_ELEMENTS = _VOID_ELEMENTS | {"math", "audio", "video"}
+_BLOCK_ELEMENTS = frozenset(
+    {"p", "h1", "h2", "h3", "h4", "h5", "h6", "ul", "ol", "li", "dl", "dt", "dd", "blockquote", "pre", "hr"}
+    | {"table", "caption", "colgroup", "col", "thead", "tbody", "tfoot", "tr", "th", "td", "figure"}
+    | {"figcaption", "div", "section", "details", "summary", "article", "aside", "header", "footer", "nav"}
+)
+_ADDED, _REMOVED = "ins", "del"
+
+
+class _Word(NamedTuple):
+    """A word, space, sign or picture, with the start and end tags around it."""
+
+    html: str
+    enclosing_tags: tuple[tuple[str, str], ...] = ()
+
+
+class _Node(NamedTuple):
+    """An element with all its `html`. Text has no `name`, nor has a run of text and inline elements."""
+
+    html: str
+    name: str = ""
+    start_tag: str = ""
+    children: Sequence[_Node] = ()
+
+    @property
+    def end_tag(self) -> str:
+        return f"</{self.name}>" if self.name and self.name not in _VOID_ELEMENTS else ""
+
+
+def diff_html(before: Markup, after: Markup) -> Markup | None:
+    """Mark insertions and deletions in a text, and fold what stayed. None if both look the same; blocking."""
+    pieces = list(_Comparison().diff_blocks(_parse_nodes(before), _parse_nodes(after)))
+    if not any(is_changed for _, is_changed in pieces):
+        return None
+    runs = [(changed, [html for html, _ in run]) for changed, run in groupby(pieces, lambda piece: piece[1])]
+    parts = []
+    for number, (is_changed, run) in enumerate(runs):
+        # One block beside each change shows where it is.
+        first, last = int(number > 0), len(run) - int(number < len(runs) - 1)
+        if not is_changed and last - first >= _MIN_FOLDED_BLOCKS:
+            folded = "".join(run[first:last])
+            run[first:last] = [f'<details class="same"><summary>Unchanged text</summary>{folded}</details>']
+        parts += run
+    return Markup("".join(parts))  # noqa: S704 - whole elements of clean texts
+
+
+def mark_wording_differences(sanitized: Markup) -> Markup:
+    """Mark in each wording of a conflict the words that the other one lacks; blocking."""
+    comparison, parts = _Comparison(shows_removals=False), []
+    for node in _parse_nodes(sanitized):
+        sides = (
+            [child for child in node.children if child.start_tag == SIDE_START]
+            if node.start_tag == FRAME_START
+            else []
+        )
+        html = node.html
+        for side, other_side in zip(sides, reversed(sides), strict=True) if len(sides) == 2 else ():
+            content, buttons = (
+                [child for child in side.children if _is_choice_button(child) == want_buttons]
+                for want_buttons in (False, True)
+            )
+            marked = [piece for piece, _ in comparison.diff_blocks(other_side.children, content)]
+            html = html.replace(
+                side.html,
+                "".join([SIDE_START, *marked, *(button.html for button in buttons), side.end_tag]),
+                1,
+            )
+        parts.append(html)
+    return Markup("".join(parts))  # noqa: S704 - whole elements of a clean text
+
+
+def _is_choice_button(node: _Node) -> bool:
+    return node.html.startswith("<p><button ")
+
+
+def _parse_nodes(sanitized: Markup) -> list[_Node]:
+    text = _TAG_OR_TEXT.sub(_normalise_tag, sanitized)
+    stack: list[tuple[re.Match[str] | None, list[_Node]]] = [(None, [])]
+    for part in _TAG_OR_TEXT.finditer(text):
+        if part[1] and (start := stack[-1][0]) is not None:
+            children = stack.pop()[1]
+            if len(stack) <= _MAX_DEPTH:
+                element_html = text[start.start() : part.end()]
+                is_deep = len(stack) == _MAX_DEPTH
+                stack[-1][1].append(
+                    _Node(element_html) if is_deep else _Node(element_html, start[2], start[0], children)
+                )
+        elif part[2] is None:
+            stack[-1][1].append(_Node(part[0]))
+        elif part[2] in _VOID_ELEMENTS:
+            stack[-1][1].append(_Node(part[0], part[2], part[0]))
+        elif not part[1]:
+            stack.append((part, []))
+    return stack[0][1]
+
+
+def _normalise_tag(part: re.Match[str]) -> str:
+    if part[2] in (_ADDED, _REMOVED):
+        # A text's own marks must not pass for changes.
+        return f"<{part[1]}{'u' if part[2] == _ADDED else 's'}>"
+    if part[2] in ("input", "audio", "video") and not part[1]:
+        # The cleaner adds its attributes in any order.
+        return f"<{part[2]}{''.join(sorted(_ATTRIBUTE.findall(part[0])))}>"
+    return part[0]
+
+
+def _group_blocks(nodes: Sequence[_Node]) -> list[_Node]:
+    """List the blocks among some nodes. Each run of others is one block without a name."""
+    blocks: list[_Node] = []
+    for is_block, group in groupby(nodes, lambda node: node.name in _BLOCK_ELEMENTS):
+        run = list(group)
+        if is_block:
+            blocks += run
+        elif (html := "".join(node.html for node in run)).strip():
+            blocks.append(_Node(html, children=run))
+    return blocks
+
+
+def _split_words(nodes: Sequence[_Node], enclosing_tags: tuple[tuple[str, str], ...] = ()) -> Iterator[_Word]:
+    for node in nodes:
+        if node.name in _ATOMIC_ELEMENTS or (not node.children and node.html.startswith("<")):
+            yield _Word(node.html, enclosing_tags)
+        elif node.children:
+            yield from _split_words(
+                node.children,
+                (*enclosing_tags, (node.start_tag, node.end_tag)) if node.name else enclosing_tags,
+            )
+        else:
+            yield from (_Word(word, enclosing_tags) for word in _WORD.findall(node.html))
+
+
+def _render_words(words: Sequence[_Word], mark: str = "", depth: int = 0) -> str:
+    parts = []
+    for tags, run in groupby(words, lambda word: word.enclosing_tags[depth : depth + 1]):
+        group = list(run)
+        inner = _render_words(group, "", depth + 1) if tags else "".join(word.html for word in group)
+        parts.append(f"{tags[0][0]}{inner}{tags[0][1]}" if tags else inner)
+    return _wrap_in_mark("".join(parts), mark)
+
+
+def _wrap_in_mark(html: str, mark: str) -> str:
+    if not (mark and html):
+        return html
+    return f"<{mark}>{_without_ids(html) if mark == _REMOVED else html}</{mark}>"
+
+
+def _without_ids(html: str) -> str:
+    def strip_ids(part: re.Match[str]) -> str:
+        return _ID.sub(lambda match: match[1] or "", part[0]) if part[2] else part[0]
+
+    return _TAG_OR_TEXT.sub(strip_ids, html) if ' id="' in html else html
+
+
+def _expanded_start_tag(block: _Node) -> str:
+    """Return a block's start tag, so that no change is hidden in it."""
+    is_folded = block.name == "details" and ' open="' not in block.start_tag
+    return f'{block.start_tag[:-1]} open="">' if is_folded else block.start_tag
+
+
+def _mark_whole_block(block: _Node, mark: str) -> str:
+    """Write a block that is new or gone as a whole."""
+    if not block.name:
+        return _wrap_in_mark(block.html, mark)
+    start = _without_ids(_expanded_start_tag(block)) if mark == _REMOVED else _expanded_start_tag(block)
+    inner = "".join(_mark_whole_block(child, mark) for child in _group_blocks(block.children))
+    return f'{start[:-1]} data-change="{mark}">{inner}{block.end_tag}'
+
+
+class _Comparison:
+    def __init__(self, *, shows_removals: bool = True) -> None:
+        self._steps_left = _MAX_STEPS
+        self._shows_removals = shows_removals
+
+    def _mark_removed(self, blocks: Sequence[_Node]) -> str:
+        return "".join(_mark_whole_block(block, _REMOVED) for block in blocks) if self._shows_removals else ""
+
+    def diff_blocks(self, old: Sequence[_Node], new: Sequence[_Node]) -> Iterator[tuple[str, bool]]:
+        """Yield the HTML of each block, and whether it has changed."""
+        before, after = _group_blocks(old), _group_blocks(new)
+        # Headings of equal words are numbered, so an id may change by itself.
+        old_html, new_html = ([_without_ids(block.html) for block in side] for side in (before, after))
+        for is_same, old_range, new_range in self._match_runs(old_html, new_html):
+            if is_same:
+                yield from ((block.html, False) for block in after[new_range])
+            else:
+                yield "".join(self._diff_replaced_blocks(before[old_range], after[new_range])), True
+
+    def _diff_replaced_blocks(self, before: list[_Node], after: list[_Node]) -> Iterator[str]:
+        next_old = 0
+        is_same_count = len(before) == len(after)
+        kinds = [_block_kind(block) for block in before]
+        old_words = [_word_set(block) for block in before]
+        for number, block in enumerate(after):
+            words, kind, best_similarity, match = _word_set(block), _block_kind(block), 0.0, None
+            for index in range(next_old, len(before)):
+                if not self._try_spend(len(words) + 1):
+                    break
+                if kinds[index] == kind:
+                    similarity = 2 * len(words & old_words[index]) / (len(words) + len(old_words[index]) or 1)
+                    if similarity >= _MIN_SIMILARITY and similarity > best_similarity:
+                        best_similarity, match = similarity, index
+            # A cell keeps its column, and a list its place, whatever they say now.
+            is_counterpart = (
+                is_same_count and next_old <= number and before[number].start_tag == block.start_tag
+            )
+            if is_counterpart and (block.name in ("td", "th") or (match is None and not _is_prose(block))):
+                match = number
+            if match is None:
+                if (
+                    is_same_count
+                    and next_old == number
+                    and not _has_later_match(old_words[next_old], after[number + 1 :][:3])
+                ):
+                    yield self._mark_removed([before[next_old]])
+                    next_old += 1
+                yield _mark_whole_block(block, _ADDED)
+                continue
+            yield self._mark_removed(before[next_old:match])
+            yield self._diff_edited_block(before[match], block)
+            next_old = match + 1
+        yield self._mark_removed(before[next_old:])
+
+    def _diff_edited_block(self, old: _Node, new: _Node) -> str:
+        if new.name:
+            inner = "".join(html for html, _ in self.diff_blocks(old.children, new.children))
+            return f"{_expanded_start_tag(new)}{inner}{new.end_tag}"
+        before, after = list(_split_words(old.children)), list(_split_words(new.children))
+        parts, removed, added = [], list[_Word](), list[_Word]()
+        runs = list(self._match_runs(before, after))
+        for number, (is_same, old_range, new_range) in enumerate(runs):
+            # A space between two changes is easier to read as a part of them.
+            is_gap = 0 < number < len(runs) - 1 and all(word.html.isspace() for word in after[new_range])
+            if is_same and not is_gap:
+                parts += [
+                    _render_words(removed, _REMOVED),
+                    _render_words(added, _ADDED),
+                    _render_words(after[new_range]),
+                ]
+                removed, added = [], []
+            else:
+                removed += before[old_range] if self._shows_removals else []
+                added += after[new_range]
+        return "".join([*parts, _render_words(removed, _REMOVED), _render_words(added, _ADDED)])
+
+    def _match_runs(
+        self, old: Sequence[object], new: Sequence[object]
+    ) -> Iterator[tuple[bool, slice, slice]]:
+        """Cut two rows into pairs of runs, and say of each pair whether its runs are equal."""
+        min_length = min(len(old), len(new))
+        head = next((index for index in range(min_length) if old[index] != new[index]), min_length)
+        tail = next(
+            (index for index in range(min_length - head) if old[-1 - index] != new[-1 - index]),
+            min_length - head,
+        )
+        old_middle, new_middle = old[head : len(old) - tail], new[head : len(new) - tail]
+        if head:
+            yield True, slice(head), slice(head)
+        if old_middle and new_middle and self._try_spend(len(old_middle) * len(new_middle)):
+            matcher = SequenceMatcher(
+                None, old_middle, new_middle, autojunk=len(new_middle) > _AUTOJUNK_THRESHOLD
+            )
+            for kind, a, b, c, d in matcher.get_opcodes():
+                yield kind == "equal", slice(head + a, head + b), slice(head + c, head + d)
+        elif old_middle or new_middle:
+            yield False, slice(head, len(old) - tail), slice(head, len(new) - tail)
+        if tail:
+            yield True, slice(len(old) - tail, None), slice(len(new) - tail, None)
+
+    def _try_spend(self, steps: int) -> bool:
+        if steps > self._steps_left:
+            return False
+        self._steps_left -= steps
+        return True
+
+
+def _word_set(block: _Node) -> set[str]:
+    text = " ".join(part[0] for part in _TAG_OR_TEXT.finditer(block.html) if not part[2])
+    return {word for word in _WORD.findall(text.casefold()) if word.isalnum()}
+
+
+def _block_kind(block: _Node) -> str:
+    """Return what an edit keeps of a block. One empty line turns all entries of a list into paragraphs."""
+    return _without_ids(block.start_tag) or "<p>"
+
+
+def _is_prose(block: _Node) -> bool:
+    return block.name in ("p", "li")
+
+
+def _has_later_match(words: set[str], later_blocks: Sequence[_Node]) -> bool:
+    """Tell whether one of the next blocks is an edit of the block with these words."""
+    return any(
+        2 * len(words & (other_words := _word_set(block)))
+        >= _MIN_SIMILARITY * (len(words) + len(other_words))
+        for block in later_blocks
+    )

@@ -1,0 +1,98 @@
+"""Pictures that a shape may cover in part. pkn draws no shapes, so it shows what their author has hidden.
+
+Only a word processor knows where a line of text lands. So a shape counts for the pictures near its anchor.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import islice
+
+from pknd.formats.media.documents.blocks import Element
+from pknd.formats.media.documents.open_styles import SHAPE_TAGS
+from pknd.formats.media.documents.package import get_attribute, has_ancestor, local_name
+
+_PARAGRAPHS_PER_PAGE = 50
+"""A shape lies on the page of its anchor."""
+_MAX_COMPARED_OBJECTS = 1000
+_VML_SHAPES = ("shape", "rect", "roundrect", "oval", "polyline", "curve")
+_GRAPHIC_TAGS = (*_VML_SHAPES, *SHAPE_TAGS, "wsp", "anchor", "frame", "blip", "imagedata")
+_RTF_CONTROL_WORD = re.compile(r"\\(par|shp|do|nonshppict\s*\{\\pict|pict)\b")
+
+
+def word_covered_pictures(root: Element) -> list[int]:
+    def may_cover(shape: Element) -> bool:
+        name, style = local_name(shape), shape.get("style", "").replace(" ", "")
+        if name in _VML_SHAPES:
+            switches = {shape.get("filled"), *(fill.get("on") for fill in shape.iterfind("{*}fill"))}
+            is_filled = switches.isdisjoint(("f", "false")) or shape.find("{*}imagedata") is not None
+            return is_filled and "position:absolute" in style and "z-index:-" not in style
+        if name == "wsp":
+            return shape.find("{*}spPr/{*}noFill") is None and has_ancestor(
+                shape, "{*}anchor", "{*}wgp", "{*}wpc"
+            )
+        # Ink, or another picture.
+        return name == "anchor" and shape.find("{*}wrapNone") is not None and shape.find(".//{*}wsp") is None
+
+    return _find_covered_pictures(root, lambda node: local_name(node) in ("blip", "imagedata"), may_cover)
+
+
+def odf_covered_pictures(root: Element, style_of: Callable[[Element], Mapping[str, str]]) -> list[int]:
+    def may_cover(shape: Element) -> bool:
+        if local_name(shape) == "frame":
+            return (
+                style_of(shape).get("wrap") == "run-through"
+                and get_attribute(shape, "anchor-type") != "as-char"
+            )
+        return local_name(shape) in SHAPE_TAGS and style_of(shape).get("fill") != "none"
+
+    return _find_covered_pictures(
+        root, lambda node: local_name(node) == "frame" and node.find("{*}image") is not None, may_cover
+    )
+
+
+def rtf_covered_pictures(source: str) -> list[int]:
+    paragraph, pictures, shapes = 0, [], []
+    for control_word in _RTF_CONTROL_WORD.findall(source) if "\\pict" in source else ():
+        paragraph += control_word == "par"
+        if control_word == "pict":
+            pictures.append(paragraph)
+        elif control_word in ("shp", "do"):
+            shapes.append(paragraph)
+    return sorted(
+        {
+            number
+            for shape in shapes[:_MAX_COMPARED_OBJECTS]
+            for number in _nearest_pictures(shape, enumerate(pictures, 1))
+        }
+    )
+
+
+def _find_covered_pictures(
+    root: Element, is_picture: Callable[[Element], bool], may_cover: Callable[[Element], bool]
+) -> list[int]:
+    """Number the pictures from 1, and select the covered ones."""
+    paragraph, pictures, shapes, covered = 0, [], [], set[int]()
+    for node in root.iter("{*}p", *(f"{{*}}{name}" for name in _GRAPHIC_TAGS)):
+        paragraph += local_name(node) == "p"
+        if is_picture(node):
+            pictures.append((paragraph, {node, *node.iterancestors()}))
+        if may_cover(node):
+            shapes.append((paragraph, node))
+    for shape_position, shape in shapes[:_MAX_COMPARED_OBJECTS]:
+        others = (
+            (number, position) for number, (position, frames) in enumerate(pictures, 1) if shape not in frames
+        )
+        # Such a shape stands before the text, whichever page it lies on.
+        is_anywhere = get_attribute(shape, "anchor-type") == "page"
+        covered.update(dict(others) if is_anywhere else _nearest_pictures(shape_position, others))
+    return sorted(covered)
+
+
+def _nearest_pictures(shape_position: int, pictures: Iterable[tuple[int, int]]) -> Iterator[int]:
+    distances = {
+        number: abs(position - shape_position) for number, position in islice(pictures, _MAX_COMPARED_OBJECTS)
+    }
+    max_distance = min(min(distances.values(), default=0) + 2, _PARAGRAPHS_PER_PAGE)
+    return (number for number, distance in distances.items() if distance <= max_distance)

@@ -1,0 +1,107 @@
+"""One reading of a page by tesseract, and the measures by which it is judged."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import groupby
+from statistics import fmean, median_low
+from typing import NamedTuple
+
+import numpy as np
+
+from pkn_protocol.text.passages import UNSPACED_RANGES
+from pknd.formats.media.reader import PageImage
+
+WORD = re.compile(rf"[{UNSPACED_RANGES}]|\w{{3,}}")
+_LINE_END_HYPHEN = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
+_GAP_IN_UNSPACED_SCRIPT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\s(?=[{UNSPACED_RANGES}])")
+_TSV_COLUMNS = 12
+_LIKELY_CONFIDENCE, _SURE_CONFIDENCE, _CERTAIN_CONFIDENCE = 60, 80, 90
+"""Confidences from 0 to 100. Of a page upside down, about a tenth of the letters are sure."""
+_MIN_LEGIBLE_FRACTION, _MIN_GOOD_FRACTION = 0.35, 0.75
+"""Shares of the letters that are sure."""
+_MIN_LETTER_PIXELS = 16
+_MIN_EDGE_CONTRAST = 40
+"""Steps of grey at the edge of a letter. A scanner's grain has fewer."""
+_MAX_SKEW_POINTS = 20_000
+_SKEW_ANGLES = np.arange(-20, 20.5, 0.5)
+_MIN_SKEW_DEGREES = 1.5
+"""Degrees. tesseract copes with less."""
+
+
+class OcrWord(NamedTuple):
+    paragraph: tuple[str, str]
+    line: str
+    box: tuple[int, ...]
+    confidence: float
+    text: str
+
+
+class OcrResult:
+    def __init__(self, page: PageImage, tsv: str) -> None:
+        rows = (line.split("\t") for line in tsv.splitlines())
+        self._all_words = [
+            OcrWord((row[2], row[3]), row[4], tuple(map(int, row[6:10])), float(row[10]), row[11])
+            for row in rows
+            if len(row) == _TSV_COLUMNS and row[0] == "5" and row[11].strip()
+        ]
+        # The grain of a photo gives many shorter ones.
+        self.words = words = [word for word in self._all_words if WORD.search(word.text)]
+        self.sure_letter_count = sum(len(word.text) for word in words if word.confidence >= _SURE_CONFIDENCE)
+        self._sure_fraction = self.sure_letter_count / max(sum(len(word.text) for word in words), 1)
+        self.is_legible = self._sure_fraction >= _MIN_LEGIBLE_FRACTION
+        default_height = max(page.width, page.height, 1200) // 100
+        self.letter_height = (
+            max(median_low(min(word.box[2:]) for word in words), 1) if words else default_height
+        )
+        """Their usual height in pixels."""
+        grey = np.frombuffer(page.grey, np.uint8).reshape(page.height, -1)[::2, ::2].astype(np.int16)
+        # Letters have corners, and the lines of tables and panels have few.
+        self._corners = np.abs(np.diff(np.diff(grey, axis=0))) > _MIN_EDGE_CONTRAST
+        uncovered = self._corners.copy()
+        for left, top, width, height in (word.box for word in self._all_words):
+            uncovered[
+                max(top // 2 - 2, 0) : (top + height) // 2 + 2,
+                max(left // 2 - 2, 0) : (left + width) // 2 + 2,
+            ] = False
+        self.coverage = 1 - int(uncovered.sum()) / max(int(self._corners.sum()), 1)
+        """The share of the page's detail that lies within words."""
+
+    def is_good(self, min_coverage: float) -> bool:
+        is_blank = not (self.words or self._corners.any())
+        return is_blank or (
+            self._sure_fraction >= _MIN_GOOD_FRACTION
+            and self.letter_height >= _MIN_LETTER_PIXELS
+            and self.coverage >= min_coverage
+        )
+
+    def estimate_skew(self) -> float:
+        """Find the angle at which the lines of text stand out most, across the page or down it."""
+        points = np.argwhere(self._corners)
+        if not len(points := points[:: len(points) // _MAX_SKEW_POINTS + 1]):
+            return 0
+
+        def sharpness(degrees: float) -> int:
+            offsets = points @ [np.cos(np.radians(degrees)), -np.sin(np.radians(degrees))]
+            return int((np.diff(np.bincount((offsets - offsets.min() + 0.5).astype(int) // 2)) ** 2).sum())
+
+        angle = float(max(_SKEW_ANGLES, key=lambda skew: max(sharpness(skew), sharpness(skew + 90))))
+        return angle if abs(angle) >= _MIN_SKEW_DEGREES else 0
+
+    def paragraphs(self, *, is_strict: bool = False) -> Iterator[str]:
+        """Yield the paragraphs that are no nonsense. Lines stay, since the check for secrets reads them."""
+        for _, group in groupby(self._all_words, key=lambda word: word.paragraph):
+            words = list(group)
+            scores = [word.confidence for word in words if WORD.search(word.text)] or [0]
+            if is_strict or not self.is_legible:
+                is_reliable = fmean(scores) >= _CERTAIN_CONFIDENCE and (self.is_legible or len(scores) > 1)
+            else:
+                is_reliable = fmean(scores) >= _LIKELY_CONFIDENCE or max(scores) >= (
+                    _LIKELY_CONFIDENCE if self._sure_fraction >= _MIN_GOOD_FRACTION else _SURE_CONFIDENCE
+                )
+            if is_reliable:
+                lines = (
+                    " ".join(word.text for word in line) for _, line in groupby(words, lambda word: word.line)
+                )
+                yield _GAP_IN_UNSPACED_SCRIPT.sub("", _LINE_END_HYPHEN.sub("", "\n".join(lines)))
