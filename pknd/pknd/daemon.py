@@ -12,7 +12,7 @@ from pknd.base import (
 )
 from pknd.base.tasks import STREAKS, kept_up
 from pknd.base.version import VERSION
-from pknd.faces.control.server import serving
+from pknd.faces.control.server import serve_control_api
 from pknd.faces.wiring import FacesWing
 from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
@@ -67,7 +67,7 @@ class Daemon:
         await network.channel.start(storage.config.config.listen, finding.peer_handlers, may_wait=may_wait)
         log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
         try:
-            async with asyncio.TaskGroup() as tasks, serving(storage.home, faces.services):
+            async with asyncio.TaskGroup() as tasks, serve_control_api(storage.home, faces.services):
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
                 await faces.start()
                 env.store.start_damage_check()
@@ -88,4 +88,4 @@ class Daemon:
         self._stop.set()
 
     async def _site(self) -> str:
-        return await self.faces.browser.site()
+        return await self.faces.browser.base_address()

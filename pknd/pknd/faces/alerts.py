@@ -13,9 +13,9 @@ from pknd.base.tasks import STREAKS
 from pknd.base.version import replacement
 from pknd.storage.environment import Environment
 
-Check = Callable[[], Awaitable[Iterable[Alert]]]
+AlertCheck = Callable[[], Awaitable[Iterable[Alert]]]
 
-_LOOK_SECONDS = 3600.0
+_CHECK_INTERVAL_SECONDS = 3600.0
 """Between two looks that nobody has asked for. They date the alerts that bring no time of their own."""
 
 
@@ -23,11 +23,14 @@ class AlertList:
     """Asks each source for what is wrong now, so no alert outlasts its cause."""
 
     def __init__(self, env: Environment) -> None:
-        self._env, self._streaks = env, STREAKS.get({})
-        self._checks: list[tuple[Check, bool]] = [(_replaced_program, False), (self._failing_work, False)]
-        self._noticed: dict[Check, dict[Alert, int]] = {}
+        self._env, self._failure_streaks = env, STREAKS.get({})
+        self._checks: list[tuple[AlertCheck, bool]] = [
+            (_check_program_replaced, False),
+            (self._check_failing_work, False),
+        ]
+        self._first_seen: dict[AlertCheck, dict[Alert, int]] = {}
 
-    def add_check(self, check: Check, *, slow: bool = False) -> None:
+    def add_check(self, check: AlertCheck, *, slow: bool = False) -> None:
         """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""
         self._checks.append((check, slow))
 
@@ -36,31 +39,31 @@ class AlertList:
         if self._env.store.is_damaged:
             return ()
         checks = [check for check, slow in self._checks if thorough or not slow]
-        return tuple(dict.fromkeys([alert for check in checks for alert in await self._dated(check)]))
+        return tuple(dict.fromkeys([alert for check in checks for alert in await self._run_check(check)]))
 
     async def run(self) -> None:
         while True:
-            await asyncio.sleep(_LOOK_SECONDS)
+            await asyncio.sleep(_CHECK_INTERVAL_SECONDS)
             await self.alerts()
 
-    async def _dated(self, check: Check) -> list[Alert]:
+    async def _run_check(self, check: AlertCheck) -> list[Alert]:
         try:
-            found = list(await check())
+            alerts = list(await check())
         except Exception as error:
             # The other alerts may name the cause.
             log.failure("alerts.check_failed", error)
-            told = summarised(error)
-            found = [Alert("check-failed", f"pkn could not check everything: {told}", told.hint)]
-        before, now = self._noticed.get(check, {}), self._env.now()
+            summary = summarised(error)
+            alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
+        previous, now = self._first_seen.get(check, {}), self._env.now()
         # A trouble stays the same when a number in its sentence changes.
-        reworded = {alert.code: since for alert, since in before.items() if alert not in found}
-        noticed = self._noticed[check] = {
-            alert: min(alert.since or before.get(alert) or reworded.get(alert.code, now), now)
-            for alert in found
+        since_by_code = {alert.code: since for alert, since in previous.items() if alert not in alerts}
+        first_seen = self._first_seen[check] = {
+            alert: min(alert.since or previous.get(alert) or since_by_code.get(alert.code, now), now)
+            for alert in alerts
         }
-        return [replace(alert, since=since) for alert, since in noticed.items()]
+        return [replace(alert, since=since) for alert, since in first_seen.items()]
 
-    async def _failing_work(self) -> list[Alert]:
+    async def _check_failing_work(self) -> list[Alert]:
         now = asyncio.get_running_loop().time()
         return [
             Alert(
@@ -69,11 +72,11 @@ class AlertList:
                 streak.error.hint,
                 since=self._env.now() - round((now - streak.began) * 1000),
             )
-            for streak in self._streaks.values()
+            for streak in self._failure_streaks.values()
             if streak.lasts(now)
         ]
 
 
-async def _replaced_program() -> list[Alert]:
+async def _check_program_replaced() -> list[Alert]:
     error = await asyncio.to_thread(replacement)
     return [Alert("version", error.message, error.hint)] if error else []

@@ -19,34 +19,34 @@ from pknd.storage.store.store import Store
 
 
 @value_class
-class MailboxDesk:
+class MailboxApi:
     store: Store
     people: CurrentView
     mailboxes: Mailboxes
     joins: JoinService
 
     async def mailbox(self, team: str) -> Mailbox:
-        return await self._shape(await self.mailboxes.state(team))
+        return await self._describe_state(await self.mailboxes.state(team))
 
     async def use(self, team: str, request: MailboxRequest) -> Mailbox:
         place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
         if not place.address.strip():
-            raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _naming(team))
-        used = await self.mailboxes.use(
-            team, place.address, login=_login(place), hint=request.hint, yes=request.yes
+            raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _name_place_hint(team))
+        state = await self.mailboxes.use(
+            team, place.address, login=_read_login(place), hint=request.hint, yes=request.yes
         )
-        return await self._shape(used)
+        return await self._describe_state(state)
 
     async def stop(self, team: str) -> Mailbox:
         state = await self.mailboxes.turn_off(team)
         if (circle := state.circle) and (hint := state.hint):
             await self.store.write(lambda db: MAILBOX_OFF.of(circle).put(db, hint))
-        return await self._shape(state)
+        return await self._describe_state(state)
 
     async def end(self, team: str) -> Mailbox:
-        return await self._shape(await self.mailboxes.end(team))
+        return await self._describe_state(await self.mailboxes.end(team))
 
-    async def decide(self, team: str, decision: GuestDecision) -> Mailbox:
+    async def decide_guest(self, team: str, decision: GuestDecision) -> Mailbox:
         await self.mailboxes.decide_on_guest(team, decision)
         return await self.mailbox(team)
 
@@ -54,39 +54,42 @@ class MailboxDesk:
         """Accept an invitation, with a mailbox or without."""
         if request.mailbox is None:
             return await self.joins.join(request)
-        return await self.mailboxes.join(request, request.mailbox.address, login=_login(request.mailbox))
+        return await self.mailboxes.join(request, request.mailbox.address, login=_read_login(request.mailbox))
 
     async def alerts(self) -> list[Alert]:
-        unnamed = [await self._shape(state) for state in await self.mailboxes.states() if not state.address]
+        without_place = [
+            await self._describe_state(state) for state in await self.mailboxes.states() if not state.address
+        ]
         return [
             Alert(
                 "mailbox-unnamed",
                 f"the mailbox of {mailbox.circle} has moved: {mailbox.hint}"
                 if mailbox.moved
                 else f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
-                _naming(mailbox.circle),
+                _name_place_hint(mailbox.circle),
             )
-            for mailbox in unnamed
+            for mailbox in without_place
             if not mailbox.off
         ]
 
-    async def _shape(self, state: MailboxState) -> Mailbox:
+    async def _describe_state(self, state: MailboxState) -> Mailbox:
         view, circle = self.people.view, state.circle or ""
-        is_unnamed = bool(state.hint) and not state.address
-        halted = (
-            f"{view.name(one)[0]}'s computer does not count this one as a member" for one in state.halted_by
+        lacks_place = bool(state.hint) and not state.address
+        halt_reasons = (
+            f"{view.name(person)[0]}'s computer does not count this one as a member"
+            for person in state.halted_by
         )
         return Mailbox(
             circle=state.name,
             hint=state.hint or None,
             address=state.address,
-            off=is_unnamed and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
+            off=lacks_place and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
             last_round=state.last_round,
             last_receipt=state.last_receipt,
             waits_until=state.waits_until,
             files=state.files,
             size=state.bytes,
-            problem=state.problem or next(halted, None),
+            problem=state.problem or next(halt_reasons, None),
             pending_removals=tuple(sorted(view.name(person)[0] for person in state.pending_removals)),
             removal_vanished=state.removal_vanished,
             moved=state.moved,
@@ -101,11 +104,11 @@ class MailboxDesk:
         )
 
 
-def _naming(team: str) -> Notice:
+def _name_place_hint(team: str) -> Notice:
     return Notice("", NextStep(Step.NAME_MAILBOX, {"circle": team}))
 
 
-def _login(place: MailboxPlace) -> Login | None:
+def _read_login(place: MailboxPlace) -> Login | None:
     if place.password and not place.user:
         raise DomainError(ErrorCode.BAD_REQUEST, "the password has no user name", "give both")
     return Login(place.user, place.password) if place.user else None

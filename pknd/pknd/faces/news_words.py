@@ -7,26 +7,28 @@ from pkn_protocol.values import value_class
 
 
 @value_class
-class Entry:
-    """`act` stands between a person's name and the title, which leads to `address`."""
+class NewsWording:
+    """`action` stands between a person's name and the title, which leads to `address`."""
 
-    act: str
+    action: str
     address: str
     quote: str
 
 
-def entry(line: NewsLine) -> Entry:
-    address, said = f"/items/{line.item.item}", line.comment
+def describe_news(line: NewsLine) -> NewsWording:
+    address, comment = f"/items/{line.item.item}", line.comment
     if line.since is not None:
         address += f"/changes?since={line.since}"
     quote = "" if line.remark == "rating" else line.mention_line or line.plain_quote
-    is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
-    return Entry(
-        _act(line), f"{address}?comment={said.id}#c-{said.id}" if said and is_in_thread else address, quote
+    is_in_thread = comment is not None and not line.shared and (quote or comment.suggestion)
+    return NewsWording(
+        _action_phrase(line),
+        f"{address}?comment={comment.id}#c-{comment.id}" if comment and is_in_thread else address,
+        quote,
     )
 
 
-def _act(line: NewsLine) -> str:
+def _action_phrase(line: NewsLine) -> str:
     if line.event:
         return line.event_words[0]
     if line.mention:

@@ -21,13 +21,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, SharingPause
 from pknd.storage.store.records.relayed import remarks_to_relay
 
-_CAUSES = {
+_CAUSE_TEXTS = {
     RESTORE: "a backup was restored",
     REPAIR: "the database was repaired",
     RECOVERY: "your identity was recovered",
     COPY: "an earlier copy of the database came back",
 }
-_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
+_PRIVACY_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
 """Settings that decide what others learn."""
 _MAX_NAMED_PEOPLE = 12
 _MAX_WARNING_CHARS = 600
@@ -35,26 +35,27 @@ _MAX_WARNING_CHARS = 600
 
 
 class SharingReview:
-    """Lister of all that an earlier state would share. `resumed` is awaited after the user's yes."""
+    """Lister of all that an earlier state would share. `on_resumed` is awaited after the user's yes."""
 
     def __init__(
         self,
         env: Environment,
         people: CurrentView,
         services: Callable[[], Services],
-        resumed: Callable[[], Awaitable[None]],
+        on_resumed: Callable[[], Awaitable[None]],
     ) -> None:
         self._env = env
         self._pause = env.store.pause
         self._people = people
         self._services = services
-        self._resumed = resumed
+        self._on_resumed = on_resumed
 
     async def alerts(self) -> list[Alert]:
         if not self._pause.is_active:
             return []
         text = (
-            f"sharing is paused because {_cause(self._pause)}. Followed folders, served feeds, invitations "
+            f"sharing is paused because {_describe_cause(self._pause)}. Followed folders, served "
+            "feeds, invitations "
             "and keys for the people you trust wait until you have checked them"
         )
         return [Alert("paused", text, Notice("", NextStep(Step.REVIEW)))]
@@ -62,9 +63,9 @@ class SharingReview:
     async def review(self) -> Review:
         if not self._pause.is_active:
             return Review(waiting=False)
-        entries = tuple([one async for one in self._entries()])
+        entries = tuple([entry async for entry in self._list_entries()])
         digest = blake2b(ascii(entries).encode(), digest_size=8).hexdigest()
-        return Review(True, _cause(self._pause), entries, digest)
+        return Review(True, _describe_cause(self._pause), entries, digest)
 
     async def resume(self, digest: str | None = None) -> Review:
         if self._pause.is_active:
@@ -76,10 +77,10 @@ class SharingReview:
                 )
             await self._pause.end()
             log.event("sharing.resumed")
-            await self._resumed()
+            await self._on_resumed()
         return Review(waiting=False)
 
-    async def _entries(self) -> AsyncIterator[ReviewEntry]:
+    async def _list_entries(self) -> AsyncIterator[ReviewEntry]:
         services, view = self._services(), self._people.view
         recovered = (await services.status.status()).recovered
         if recovered is not None and recovered.written is None:
@@ -87,9 +88,9 @@ class SharingReview:
                 "person", "", "your list is not back yet; connect to a friend before you resume"
             )
         for person in sorted(view.trusted, key=view.name):
-            yield ReviewEntry("person", did_key(person), _names(view, [person]))
-        for name, members in _circles(view).items():
-            yield ReviewEntry("circle", name, f"{name}: {_names(view, members)}")
+            yield ReviewEntry("person", did_key(person), _format_names(view, [person]))
+        for name, members in _readers_by_circle(view).items():
+            yield ReviewEntry("circle", name, f"{name}: {_format_names(view, members)}")
         for device in (await services.network.devices.devices()).devices:
             if not device.this and device.removed is None:
                 yield ReviewEntry("device", device.id, f"{device.name} {device.id[:8]}".strip())
@@ -98,14 +99,16 @@ class SharingReview:
         for feed in (await services.transfer.own_feeds.list_served()).feeds:
             text = f"number {feed.number}, with pages for {feed.choice.audience}"
             yield ReviewEntry("feed", str(feed.number), text)
-        for one in (await services.network.invitations.list_invitations()).invitations:
-            if one.state is InvitationState.OPEN:
+        for invitation in (await services.network.invitations.list_invitations()).invitations:
+            if invitation.state is InvitationState.OPEN:
                 guest = (
                     "a new computer of yours"
-                    if one.kind == "device"
-                    else one.circle or one.petname or "a person"
+                    if invitation.kind == "device"
+                    else invitation.circle or invitation.petname or "a person"
                 )
-                yield ReviewEntry("invitation", str(one.number), f"number {one.number}, for {guest}")
+                yield ReviewEntry(
+                    "invitation", str(invitation.number), f"number {invitation.number}, for {guest}"
+                )
         for join in (await services.network.joins.list_joins()).joins:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
@@ -113,37 +116,37 @@ class SharingReview:
         if await self._env.store.read(lambda db: remarks_to_relay(db, view.me, limit=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
         for setting in (await services.social.settings.settings()).settings:
-            if setting.key in _SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
+            if setting.key in _PRIVACY_SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
                 yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")
 
 
-def old_trust(pause: SharingPause, view: PeopleView, default_audience: str) -> str | None:
+def stale_readers_warning(pause: SharingPause, view: PeopleView, default_audience: str) -> str | None:
     """Name the readers of an earlier state, for a user who shares something; None without a pause."""
     if not pause.is_active:
         return None
     facts = [
         f"the default audience is {audience_label(view, default_audience)}",
-        f"you trust {_names(view, view.trusted, _MAX_NAMED_PEOPLE)}",
+        f"you trust {_format_names(view, view.trusted, _MAX_NAMED_PEOPLE)}",
         *(
-            f"{name} has {_names(view, members, _MAX_NAMED_PEOPLE)}"
-            for name, members in _circles(view).items()
+            f"{name} has {_format_names(view, members, _MAX_NAMED_PEOPLE)}"
+            for name, members in _readers_by_circle(view).items()
         ),
     ]
-    text = f"{_cause(pause)}, so your readers may be out of date: {'; '.join(facts)}"
+    text = f"{_describe_cause(pause)}, so your readers may be out of date: {'; '.join(facts)}"
     if len(text) > _MAX_WARNING_CHARS:
         text = f"{text[:_MAX_WARNING_CHARS]}…"
     return Notice(text, NextStep(Step.REVIEW))
 
 
-def _cause(pause: SharingPause) -> str:
-    return "" if pause.rollback is None else _CAUSES[pause.rollback.cause]
+def _describe_cause(pause: SharingPause) -> str:
+    return "" if pause.rollback is None else _CAUSE_TEXTS[pause.rollback.cause]
 
 
-def _circles(view: PeopleView) -> dict[str, frozenset[AuthorId]]:
+def _readers_by_circle(view: PeopleView) -> dict[str, frozenset[AuthorId]]:
     circles = sorted(view.circles.items())
-    return {circle_label(view, one): readers for key, one in circles if (readers := view.readers(key))}
+    return {circle_label(view, circle): readers for key, circle in circles if (readers := view.readers(key))}
 
 
-def _names(view: PeopleView, people: Iterable[AuthorId], most: int | None = None) -> str:
+def _format_names(view: PeopleView, people: Iterable[AuthorId], limit: int | None = None) -> str:
     names = [f'"{name}"' if claimed else name for name, claimed in sorted(map(view.name, people))]
-    return summarise_names(names, most or len(names)) or "nobody"
+    return summarise_names(names, limit or len(names)) or "nobody"

@@ -15,7 +15,7 @@ from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review
 from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, Status
 from pkn_protocol.values import value_class
-from pknd.faces.mailboxes import MailboxDesk
+from pknd.faces.mailboxes import MailboxApi
 from pknd.faces.notifications.service import Notifications
 from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
@@ -39,15 +39,15 @@ class StatusService(Protocol):
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
 
-    async def untold_defaults(self) -> tuple[OpenDefault, ...]: ...
+    async def undismissed_defaults(self) -> tuple[OpenDefault, ...]: ...
 
     async def dismiss_defaults(self) -> None: ...
 
-    async def untold_leads(self) -> LeadsState | None: ...
+    async def undismissed_leads(self) -> LeadsState | None: ...
 
     async def dismiss_leads(self) -> None: ...
 
-    def old_trust(self) -> str | None:
+    def stale_readers_warning(self) -> str | None:
         """Name the user's readers while they may be out of date."""
 
 
@@ -57,10 +57,10 @@ class BrowserService(Protocol):
     async def open(self, target: str = "/") -> str:
         """Serve the web interface, and invite one browser by the address that this returns."""
 
-    async def offer(self, invitation: str) -> str:
+    async def open_join_form(self, invitation: str) -> str:
         """The same, for the form that joins with this invitation."""
 
-    async def shut(self) -> None:
+    async def stop_and_sign_out(self) -> None:
         """Stop the web interface, and forget the browsers that were let in."""
 
 
@@ -86,7 +86,7 @@ class Services:
     status: StatusService
     review: ReviewService
     notifications: Notifications
-    mailboxes: MailboxDesk
+    mailboxes: MailboxApi
     newer_releases: NewerReleases
     browser: BrowserService
     phones: PhoneService

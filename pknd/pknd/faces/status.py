@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.crashes import crash_alerts
 from pknd.base.version import VERSION
 from pknd.faces.alerts import AlertList
-from pknd.faces.review import old_trust
+from pknd.faces.review import stale_readers_warning
 from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.service import fetching_status
@@ -25,8 +25,10 @@ from pknd.storage.store.records.retention import disk_usage, index_bytes
 from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
 from pknd.storage.wiring import StorageWing
 
-_NAME_SEEN = OpenDefault("hidden", "true", "strangers in your network, as in a café, can see your name")
-_PORT_ASKED = OpenDefault(
+_VISIBLE_NAME_DEFAULT = OpenDefault(
+    "hidden", "true", "strangers in your network, as in a café, can see your name"
+)
+_OPEN_PORT_DEFAULT = OpenDefault(
     "open_port", "false", "once you invite, join or trust somebody, pkn asks your router to open a port"
 )
 
@@ -46,26 +48,30 @@ class StatusReport(AlertList):
         self._finding = finding
         super().__init__(env := storage.env)
         self._config, self._people = storage.config, social.people
-        self._since = env.monotonic()
+        self._started_at = env.monotonic()
         self.add_check(storage.disk_alerts)
         self.add_check(storage.backups.alerts)
-        self.add_check(self._disputes)
-        self.add_check(lambda: crash_alerts(env.monotonic() - self._since, env.now()))
+        self.add_check(self._check_team_disputes)
+        self.add_check(lambda: crash_alerts(env.monotonic() - self._started_at, env.now()))
         self.add_check(network.devices.alerts)
         self.add_check(network.deliveries.alerts)
 
-    async def defaults(self) -> tuple[OpenDefault, ...]:
+    async def exposing_defaults(self) -> tuple[OpenDefault, ...]:
         """List the settings that show this computer to strangers, though the user has not chosen them."""
         config = self._config.config
         if config.listen.host is not None and is_loopback(config.listen.host):
             return ()
-        found = (_NAME_SEEN, _PORT_ASKED) if config.reach == "direct" else (_NAME_SEEN,)
-        sources = {default: (await self._config.setting(default.setting)).source for default in found}
-        return tuple(default for default in found if sources[default] is SettingSource.DEFAULT)
+        candidates = (
+            (_VISIBLE_NAME_DEFAULT, _OPEN_PORT_DEFAULT)
+            if config.reach == "direct"
+            else (_VISIBLE_NAME_DEFAULT,)
+        )
+        sources = {default: (await self._config.setting(default.setting)).source for default in candidates}
+        return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)
 
-    async def untold_defaults(self) -> tuple[OpenDefault, ...]:
+    async def undismissed_defaults(self) -> tuple[OpenDefault, ...]:
         """The same, until the user has dismissed them in the browser."""
-        defaults = () if self._env.store.is_damaged else await self.defaults()
+        defaults = () if self._env.store.is_damaged else await self.exposing_defaults()
         return () if not defaults or await self._env.store.read(DEFAULTS_NOTICE_READ.exists) else defaults
 
     async def dismiss_defaults(self) -> None:
@@ -73,34 +79,42 @@ class StatusReport(AlertList):
 
     async def leads(self) -> LeadsState:
         setting = self._config.config.give_leads
-        kept = await self._env.store.read(lead_counts)
-        return LeadsState(kept.items, kept.authors, gives_leads(self._people.view, setting), setting is None)
+        lead_totals = await self._env.store.read(lead_counts)
+        return LeadsState(
+            lead_totals.items, lead_totals.authors, gives_leads(self._people.view, setting), setting is None
+        )
 
-    async def untold_leads(self) -> LeadsState | None:
+    async def undismissed_leads(self) -> LeadsState | None:
         """The same, while the browser is yet to tell or ask a user who has a friend to name."""
-        is_due = self._config.config.give_leads is None and bool(self._people.view.trusted)
-        if not is_due or self._env.store.is_damaged or await self._env.store.read(LEADS_NOTICE_READ.exists):
+        needs_notice = self._config.config.give_leads is None and bool(self._people.view.trusted)
+        if (
+            not needs_notice
+            or self._env.store.is_damaged
+            or await self._env.store.read(LEADS_NOTICE_READ.exists)
+        ):
             return None
         return await self.leads()
 
     async def dismiss_leads(self) -> None:
         await self._env.store.write(lambda db: LEADS_NOTICE_READ.put(db, b""))
 
-    async def _disputes(self) -> list[Alert]:
+    async def _check_team_disputes(self) -> list[Alert]:
         view, now = self._people.view, self._env.now()
         return await self._env.store.read(lambda db: dispute_alerts(db, view, now)) if view.teams else []
 
-    def old_trust(self) -> str | None:
-        return old_trust(self._env.store.pause, self._people.view, self._config.config.default_audience)
+    def stale_readers_warning(self) -> str | None:
+        return stale_readers_warning(
+            self._env.store.pause, self._people.view, self._config.config.default_audience
+        )
 
     async def status(self) -> Status:
         await self._env.store.wait_for_initial_check()
         me, now = self._env.keys.author, self._env.now()
-        off = self._network.clocks.offset_ms()
-        held, used, indexes, news = await self._env.store.read(
+        clock_offset_ms = self._network.clocks.offset_ms()
+        totals, used_bytes, index_size, unseen_news = await self._env.store.read(
             lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db), count_unseen(db, now=now))
         )
-        asked = (
+        read_requests = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
         )
         return Status(
@@ -109,22 +123,22 @@ class StatusReport(AlertList):
             device=self._env.keys.device.hex(),
             home=str(self._env.home),
             version=VERSION,
-            uptime_s=self._env.monotonic() - self._since,
-            records=held.records,
-            items=held.items,
-            authors=held.authors,
+            uptime_s=self._env.monotonic() - self._started_at,
+            records=totals.records,
+            items=totals.items,
+            authors=totals.authors,
             peers_online=len(self._network.channel.connections),
             listen=self._network.directory.listen_addresses(),
             author_secret_on_disk=await self._library.identity.has_secret_on_disk(),
-            own_bytes=used.own,
-            held_bytes=used.others,
-            index_bytes=indexes,
+            own_bytes=used_bytes.own,
+            held_bytes=used_bytes.others,
+            index_bytes=index_size,
             max_disk_bytes=self._config.config.disk_limit(self._env.home),
             pid=os.getpid(),
             fetching=fetching_status(self._network.sync.progress()),
-            news=news,
+            news=unseen_news,
             fingerprint=fingerprint(me),
-            clock_off_s=None if off is None else off // 1000,
+            clock_off_s=None if clock_offset_ms is None else clock_offset_ms // 1000,
             problems=self._env.store.problems,
             damaged=self._env.store.needs_repair,
             recovered=await self._social.recovery.recent_recovery(),
@@ -132,12 +146,12 @@ class StatusReport(AlertList):
             reach=self._network.directory.reachability(),
             removed=(me, self._env.keys.device) in self._people.view.removed_devices,
             alerts=await self.alerts(),
-            defaults=await self.defaults(),
+            defaults=await self.exposing_defaults(),
             leads=await self.leads(),
-            old_trust=self.old_trust(),
+            old_trust=self.stale_readers_warning(),
             meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),
             undelivered=await self._network.deliveries.confirm_and_count(),
             last_heard=await self._network.deliveries.last_heard(),
-            to_read=sum(one.waits for one in asked),
+            to_read=sum(request.waits for request in read_requests),
         )

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
-from pknd.faces.mailboxes import MailboxDesk
+from pknd.faces.mailboxes import MailboxApi
 from pknd.faces.notifications.service import Notifications
 from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
@@ -38,7 +38,7 @@ class FacesWing:
         self._env, self._config = env, config
         self.browser = WebInterface(env, config, lambda: self.services)
         self.review = SharingReview(env, people, lambda: self.services, people.changed.tell)
-        self.mailboxes = MailboxDesk(env.store, people, network.mailboxes, network.joins)
+        self.mailboxes = MailboxApi(env.store, people, network.mailboxes, network.joins)
         self.notifications = Notifications(
             env,
             config,
@@ -92,8 +92,8 @@ class FacesWing:
     async def start(self) -> None:
         """Start the web interface if it was opened before, or if the settings or a feed need it."""
         is_unset = (await self._config.setting("web")).source is SettingSource.DEFAULT
-        is_wanted = await self.browser.was_opened() if is_unset else self._config.config.web
-        if is_wanted or bool(await self._env.store.read(served_feeds)):
+        is_web_enabled = await self.browser.was_opened() if is_unset else self._config.config.web
+        if is_web_enabled or bool(await self._env.store.read(served_feeds)):
             await self.browser.start()
-        if is_wanted:
+        if is_web_enabled:
             await self.browser.phones.resume()

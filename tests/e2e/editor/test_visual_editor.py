@@ -238,7 +238,7 @@ def test_no_words_are_lost_shown_or_run_unnoticed(
             page.wait_for_url("**/items/*")
             assert anna.pkn("show", page.url.rpartition("/")[2])["audience"] == "private"
 
-            monkeypatch.setattr(editor, "VISUAL_EDITOR", tmp_path / "not built")
+            monkeypatch.setattr(editor, "VISUAL_EDITOR_SCRIPT", tmp_path / "not built")
             go(page, address)
             expect(page.get_by_role("radiogroup", name="Editor")).to_have_count(0)
             markdown(page).fill("Cold.")

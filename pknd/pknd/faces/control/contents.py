@@ -13,73 +13,77 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.faces.control.replies import explained
+from pknd.faces.control.replies import explain_error
 
-_PLAIN = "application/octet-stream"
-_RANGE = re.compile(r"bytes=([0-9]{1,13})-([0-9]{1,13})?")
+_FALLBACK_MEDIA_TYPE = "application/octet-stream"
+_RANGE_HEADER = re.compile(r"bytes=([0-9]{1,13})-([0-9]{1,13})?")
 # RFC 6838, section 4.2; the record's media type is foreign text and goes into a header.
 _MEDIA_TYPE = re.compile(r"[A-Za-z0-9][\w!#$&^.+-]{0,126}/[A-Za-z0-9][\w!#$&^.+-]{0,126}", re.ASCII)
 
 
-def byte_range(request: web.Request) -> tuple[int, int | None]:
+def read_byte_range(request: web.Request) -> tuple[int, int | None]:
     """First byte and the end (exclusive) of `Range: bytes=FIRST-[LAST]`; the whole without one. Other ranges
     are passed over, as RFC 9110 allows: the answer is the whole, then."""
-    return _asked_range(request) or (0, None)
+    return _parse_range(request) or (0, None)
 
 
-def _asked_range(request: web.Request) -> tuple[int, int | None] | None:
-    found = _RANGE.fullmatch(request.headers.get("Range", ""))
-    if found is None:
+def _parse_range(request: web.Request) -> tuple[int, int | None] | None:
+    match = _RANGE_HEADER.fullmatch(request.headers.get("Range", ""))
+    if match is None:
         return None
-    first, last = int(found[1]), int(found[2]) + 1 if found[2] else None
+    first, last = int(match[1]), int(match[2]) + 1 if match[2] else None
     return None if last is not None and last <= first else (first, last)
 
 
 async def send_content(
-    request: web.Request, content: PayloadContent, *, shown: bool = False, policy: str | None = None
+    request: web.Request, content: PayloadContent, *, inline: bool = False, policy: str | None = None
 ) -> web.StreamResponse:
     """Send the content as the body. Where it breaks off, the connection is cut before Content-Length.
 
-    `shown`: in the browser's window, where it can; else it is saved under its name. `policy` is a
+    `inline`: in the browser's window, where it can; else it is saved under its name. `policy` is a
     Content-Security-Policy.
     """
     response = web.StreamResponse()
     if policy is not None:
         response.headers["Content-Security-Policy"] = policy
-    response.content_type = content.media_type if _MEDIA_TYPE.fullmatch(content.media_type) else _PLAIN
-    last = content.size if content.last is None else content.last
-    size = last - content.first
+    response.content_type = (
+        content.media_type if _MEDIA_TYPE.fullmatch(content.media_type) else _FALLBACK_MEDIA_TYPE
+    )
+    end = content.size if content.last is None else content.last
+    size = end - content.first
     # Also for a range over all. After a 200, Safari waits for all that lies before each jump.
-    if _asked_range(request) is not None and (content.size or content.first):
+    if _parse_range(request) is not None and (content.size or content.first):
         if not size:
             raise DomainError(
                 ErrorCode.BAD_RANGE, f"the content has {content.size} bytes", "ask for some of them"
             )
         response.set_status(206)
-        response.headers["Content-Range"] = f"bytes {content.first}-{last - 1}/{content.size}"
+        response.headers["Content-Range"] = f"bytes {content.first}-{end - 1}/{content.size}"
     response.headers["Accept-Ranges"] = "bytes"
     response.content_length = size
     if content.name is not None or policy is not None:
         name = quote((content.name or "content").encode("utf-8", "replace"), safe="")
-        place = "inline" if shown else "attachment"
-        response.headers["Content-Disposition"] = f"{place}; filename*=UTF-8''{name}"
-    sent = 0
+        disposition = "inline" if inline else "attachment"
+        response.headers["Content-Disposition"] = f"{disposition}; filename*=UTF-8''{name}"
+    sent_bytes = 0
     async with aclosing(content.chunks) as chunks:
         chunk = await anext(chunks, None)
         if request.method == "HEAD":
             return response
         await response.prepare(request)
         try:
-            while chunk is not None and sent + len(chunk) <= size:
+            while chunk is not None and sent_bytes + len(chunk) <= size:
                 await response.write(chunk)
-                sent += len(chunk)
+                sent_bytes += len(chunk)
                 chunk = await anext(chunks, None)
         except Exception as error:
             # Too late for an error reply: whatever is sent now would be taken for content.
             if request.transport is not None and not request.transport.is_closing():
-                told = explained(error, request)
-                log.event("control.content_broken", LogLevel.WARNING, sent=sent, error=told.message)
-    if sent != size or chunk is not None:
+                error_body = explain_error(error, request)
+                log.event(
+                    "control.content_broken", LogLevel.WARNING, sent=sent_bytes, error=error_body.message
+                )
+    if sent_bytes != size or chunk is not None:
         response.force_close()
         if request.transport is not None:
             request.transport.abort()

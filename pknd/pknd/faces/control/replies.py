@@ -26,8 +26,8 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
 _NDJSON = "application/x-ndjson"
 # How long the work behind streams and acts may take to end when the daemon stops; it has 2 s in all.
-CLOSE_SECONDS = 0.7
-_FILE_MISHAPS = {
+SHUTDOWN_SECONDS = 0.7
+_FILE_ERRORS = {
     number: (code, hint)
     for numbers, code, hint in (
         ((errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ELOOP), ErrorCode.CONFLICT, "check the path"),
@@ -41,9 +41,9 @@ _FILE_MISHAPS = {
 """What can happen to any file at any moment, also between a check and its use."""
 
 
-def reply(shape: object, status: int = 200) -> web.Response:
+def json_reply(shape: object, status: int = 200) -> web.Response:
     """Send a shape as the whole reply."""
-    return web.Response(body=_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
+    return web.Response(body=_encode_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
 
 
 class Streams:
@@ -51,50 +51,50 @@ class Streams:
 
     def __init__(self) -> None:
         self._tasks = Tasks(failed=None)
-        self._closing = False
+        self._is_closing = False
 
-    async def answer(
+    async def respond(
         self,
         request: web.Request,
         events: AsyncGenerator[dict[str, Json], None],
         *,
-        at_once: bool = False,
+        headers_first: bool = False,
     ) -> web.StreamResponse:
         """Send `events` as lines until they end or the client disconnects; both end the work.
 
         What fails before the first event is raised, so that it becomes an ordinary error reply; later it
-        becomes the last line. `at_once` answers before there is a first event. The generator runs in one
-        task from beginning to end, so it may hold task groups and timeouts across its yields.
+        becomes the last line. `headers_first` answers before there is a first event. The generator runs in
+        one task from beginning to end, so it may hold task groups and timeouts across its yields.
         """
         task = asyncio.current_task()
-        if task is None or self._closing:
+        if task is None or self._is_closing:
             raise DomainError(ErrorCode.BUSY, "pknd is stopping", NextStep(Step.START))
         self._tasks.begin(task)
         response = web.StreamResponse()
         response.content_type = _NDJSON
         try:
             async with aclosing(events):
-                if at_once:
+                if headers_first:
                     await response.prepare(request)
-                await self._send(request, response, events)
-        except _ClientGone:
+                await self._send_events(request, response, events)
+        except _ClientDisconnected:
             pass
         except asyncio.CancelledError:
-            await self._end(response)
+            await self._finish_on_shutdown(response)
             raise
         return response
 
     async def close(self) -> None:
         """Cancel the streams and wait until their work has ended."""
-        self._closing = True
-        await self._tasks.stop(patience=CLOSE_SECONDS)
+        self._is_closing = True
+        await self._tasks.stop(patience=SHUTDOWN_SECONDS)
 
-    async def _end(self, response: web.StreamResponse) -> None:
-        if self._closing and response.prepared:
+    async def _finish_on_shutdown(self, response: web.StreamResponse) -> None:
+        if self._is_closing and response.prepared:
             await response.write_eof()
 
     @staticmethod
-    async def _send(
+    async def _send_events(
         request: web.Request,
         response: web.StreamResponse,
         events: AsyncGenerator[dict[str, Json], None],
@@ -105,33 +105,33 @@ class Streams:
             except Exception as error:
                 if not response.prepared:
                     raise
-                body = to_json(explained(error, request))
-                await _write(response, {"event": StreamEvent.ERROR.value, "error": body})
+                body = to_json(explain_error(error, request))
+                await _write_event(response, {"event": StreamEvent.ERROR.value, "error": body})
                 break
             if not response.prepared:
                 await response.prepare(request)
             if event is None:
                 break
-            await _write(response, event)
+            await _write_event(response, event)
         await response.write_eof()
 
 
-class _ClientGone(Exception):
+class _ClientDisconnected(Exception):
     """Client that closed the connection between two lines."""
 
 
-async def _write(response: web.StreamResponse, event: dict[str, Json]) -> None:
+async def _write_event(response: web.StreamResponse, event: dict[str, Json]) -> None:
     try:
-        await response.write(_line(event))
+        await response.write(_encode_line(event))
     except ConnectionResetError:
-        raise _ClientGone from None
+        raise _ClientDisconnected from None
 
 
-def explained(error: Exception, request: web.Request) -> ErrorBody:
+def explain_error(error: Exception, request: web.Request) -> ErrorBody:
     """Describe any error for the user; an unexpected one is logged and named by its id in the log."""
     if isinstance(error, ExceptionGroup):
         # Tasks that work side by side fail together. Each fault among their errors gets into the log.
-        first, *_ = [explained(one, request) for one in error.exceptions]
+        first, *_ = [explain_error(inner_error, request) for inner_error in error.exceptions]
         return first
     if isinstance(error, DomainError):
         return error.body()
@@ -139,21 +139,21 @@ def explained(error: Exception, request: web.Request) -> ErrorBody:
         return ErrorBody(ErrorCode.TIMED_OUT, "it took too long", "try again, or allow more time")
     if isinstance(error, UnicodeEncodeError) and error.encoding == "utf-8":
         # Python carries other bytes of a command line or a file name as lone surrogates.
-        near = error.object[max(0, error.start - 20) : error.start + 20].encode(errors="replace").decode()
-        return ErrorBody(ErrorCode.BAD_REQUEST, f"{near!r} is not UTF-8", "write it in UTF-8")
-    if isinstance(error, OSError) and error.errno in _FILE_MISHAPS:
-        code, hint = _FILE_MISHAPS[error.errno]
-        is_named = isinstance(error.filename, str | bytes | os.PathLike)
-        name = os.fsencode(error.filename).decode(errors="replace") if is_named else "a file"
+        excerpt = error.object[max(0, error.start - 20) : error.start + 20].encode(errors="replace").decode()
+        return ErrorBody(ErrorCode.BAD_REQUEST, f"{excerpt!r} is not UTF-8", "write it in UTF-8")
+    if isinstance(error, OSError) and error.errno in _FILE_ERRORS:
+        code, hint = _FILE_ERRORS[error.errno]
+        has_filename = isinstance(error.filename, str | bytes | os.PathLike)
+        name = os.fsencode(error.filename).decode(errors="replace") if has_filename else "a file"
         log.event("control.file_mishap", LogLevel.WARNING, path=request.path, reason=error.strerror)
         return ErrorBody(code, f"{name} cannot be used: {error.strerror}", hint)
-    identifier = log.failure("control.failed", error, method=request.method, path=request.path)
-    fault = DomainError(ErrorCode.INTERNAL, f"pknd failed (error {identifier})", NextStep(Step.SHOW_LOG))
+    error_id = log.failure("control.failed", error, method=request.method, path=request.path)
+    fault = DomainError(ErrorCode.INTERNAL, f"pknd failed (error {error_id})", NextStep(Step.SHOW_LOG))
     return (replacement() or fault).body()
 
 
 def error_reply(body: ErrorBody) -> web.Response:
-    response = reply(ErrorReply(body), http_status(body.code))
+    response = json_reply(ErrorReply(body), http_status(body.code))
     if body.code == ErrorCode.TOO_LARGE:
         # The rest of the body is still coming, and nobody will read it.
         response.force_close()
@@ -166,14 +166,14 @@ async def errors_as_json(request: web.Request, handler: Handler) -> web.StreamRe
     try:
         return await handler(request)
     except web.HTTPException as error:
-        return error_reply(_of_http(error, request))
+        return error_reply(_describe_http_error(error, request))
     except Exception as error:
         if request.transport is None or request.transport.is_closing():
             raise ConnectionResetError("the client went away") from None
-        return error_reply(explained(error, request))
+        return error_reply(explain_error(error, request))
 
 
-def _of_http(error: web.HTTPException, request: web.Request) -> ErrorBody:
+def _describe_http_error(error: web.HTTPException, request: web.Request) -> ErrorBody:
     if isinstance(error, web.HTTPMethodNotAllowed):
         allowed = ", ".join(sorted(error.allowed_methods))
         return ErrorBody(
@@ -188,7 +188,7 @@ def _of_http(error: web.HTTPException, request: web.Request) -> ErrorBody:
     return ErrorBody(ErrorCode.BAD_REQUEST, error.reason or "the request cannot be read")
 
 
-def _line(value: Json) -> bytes:
+def _encode_line(value: Json) -> bytes:
     value = all_in_words(value)
     # Escapes of everything beyond ASCII: file names that are not UTF-8 survive as lone surrogates.
     return json.dumps(value, separators=(",", ":")).encode("ascii") + b"\n"

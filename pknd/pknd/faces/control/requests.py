@@ -22,14 +22,14 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import refuse_database
 
 # Everything but a text fits many times over.
-BODY_BYTES = 64 * 1024
+MAX_BODY_BYTES = 64 * 1024
 # A text typed or piped in travels in the body; what is longer is published as a file, by its path.
-TEXT_BODY_BYTES = 16 * 1024 * 1024
+MAX_TEXT_BODY_BYTES = 16 * 1024 * 1024
 # SQLite has no larger integers.
-_NUMBER_BITS = 63
+_MAX_NUMBER_BITS = 63
 
-_FEWER_WORDS = "a question has at most 8,192 characters: use fewer words"
-_AS_FILE = "save a long text as a file and publish its path"
+_LONG_QUERY_HINT = "a question has at most 8,192 characters: use fewer words"
+_LONG_TEXT_HINT = "save a long text as a file and publish its path"
 _WEB_SCHEMES = ("http://", "https://")
 _MAX_DESCRIPTION_BYTES = 4000
 """Apple's limit for a podcast."""
@@ -41,54 +41,70 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
     Raises:
         DomainError: one of them is too large or has a wrong form.
     """
-    arguments: list[Any] = [_reference(request.match_info[name]) for name in route.names]
-    known = {parameter_name(one): one for one in fields(route.parameters)} if route.parameters else {}
+    arguments: list[Any] = [_check_reference(request.match_info[name]) for name in route.names]
+    known_fields = (
+        {parameter_name(field): field for field in fields(route.parameters)} if route.parameters else {}
+    )
     if route.strict:
         for name in request.query:
             if name in switches:
-                _flag(name, request.query[name])
-            elif name not in known:
-                raise _bad(
-                    name, f"is unknown here; known are {', '.join(sorted([*known, *switches])) or 'none'}"
+                _parse_flag(name, request.query[name])
+            elif name not in known_fields:
+                raise _parameter_error(
+                    name,
+                    f"is unknown here; known are {', '.join(sorted([*known_fields, *switches])) or 'none'}",
                 )
-    if known:
-        given = [(one, request.query.getall(name)) for name, one in known.items() if name in request.query]
-        arguments.append(_shape(route.parameters, {one.name: _parameter(one, texts) for one, texts in given}))
+    if known_fields:
+        given_fields = [
+            (field, request.query.getall(name))
+            for name, field in known_fields.items()
+            if name in request.query
+        ]
+        arguments.append(
+            _decode_shape(
+                route.parameters,
+                {field.name: _parse_parameter(field, texts) for field, texts in given_fields},
+            )
+        )
     if route.body:
-        shorter = _FEWER_WORDS if hasattr(route.body, "query") else _AS_FILE
-        body = await _body(request, TEXT_BODY_BYTES if route.large else BODY_BYTES, shorter)
-        arguments.append(_shape(route.body, _parsed(body) if body else {}))
-        _check(arguments[-1])
+        too_large_hint = _LONG_QUERY_HINT if hasattr(route.body, "query") else _LONG_TEXT_HINT
+        body = await _read_body(
+            request, MAX_TEXT_BODY_BYTES if route.large else MAX_BODY_BYTES, too_large_hint
+        )
+        arguments.append(_decode_shape(route.body, _parse_json(body) if body else {}))
+        _check_body(arguments[-1])
     return arguments
 
 
-def _shape(shape: type, value: object) -> object:
+def _decode_shape(shape: type, value: object) -> object:
     try:
         return from_json(shape, value, strict=True)
     except BadShape as error:
         raise DomainError(ErrorCode.BAD_REQUEST, str(error), "see docs/control-api.md") from None
 
 
-async def _body(request: web.Request, most_bytes: int, shorter: str) -> bytes:
+async def _read_body(request: web.Request, max_bytes: int, too_large_hint: str) -> bytes:
     body = bytearray()
     async for chunk in request.content.iter_any():
         body += chunk
-        if len(body) > most_bytes:
-            raise DomainError(ErrorCode.TOO_LARGE, f"the request has more than {most_bytes} bytes", shorter)
+        if len(body) > max_bytes:
+            raise DomainError(
+                ErrorCode.TOO_LARGE, f"the request has more than {max_bytes} bytes", too_large_hint
+            )
     return bytes(body)
 
 
-def _parsed(body: bytes) -> Json:
+def _parse_json(body: bytes) -> Json:
     try:
-        value: Json = json.loads(body.decode("utf-8"), parse_constant=_refuse_constant, parse_int=_whole)
+        value: Json = json.loads(body.decode("utf-8"), parse_constant=_refuse_constant, parse_int=_parse_int)
     except (ValueError, RecursionError) as error:
         raise DomainError(ErrorCode.BAD_REQUEST, f"the body is not JSON: {error}") from None
     return value
 
 
-def _whole(digits: str) -> int:
+def _parse_int(digits: str) -> int:
     number = int(digits)
-    if number.bit_length() > _NUMBER_BITS:
+    if number.bit_length() > _MAX_NUMBER_BITS:
         raise DomainError(
             ErrorCode.BAD_REQUEST, f"the number {digits[:40]} is too large", "give a smaller one"
         )
@@ -99,40 +115,40 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
-def _parameter(field: Field[Any], texts: list[str]) -> object:
+def _parse_parameter(field: Field[Any], texts: list[str]) -> object:
     if field.default == ():
         return texts
-    text, *more = texts
-    if more:
-        raise _bad(field.name, "may be given once")
+    text, *repeats = texts
+    if repeats:
+        raise _parameter_error(field.name, "may be given once")
     if field.metadata:
-        least, most = field.metadata["minimum"], field.metadata["maximum"]
-        if not (_is_number(text) and least <= int(text) <= most):
-            raise _bad(field.name, f"must be a whole number from {least} to {most}")
+        minimum, maximum = field.metadata["minimum"], field.metadata["maximum"]
+        if not (_is_number(text) and minimum <= int(text) <= maximum):
+            raise _parameter_error(field.name, f"must be a whole number from {minimum} to {maximum}")
         return int(text)
-    return _flag(field.name, text) if isinstance(field.default, bool) else text
+    return _parse_flag(field.name, text) if isinstance(field.default, bool) else text
 
 
-def _flag(name: str, text: str) -> bool:
+def _parse_flag(name: str, text: str) -> bool:
     if text not in ("0", "1"):
-        raise _bad(name, "must be 0 or 1")
+        raise _parameter_error(name, "must be 0 or 1")
     return text == "1"
 
 
-def _bad(name: str, why: str) -> DomainError:
-    return DomainError(ErrorCode.BAD_REQUEST, f"the parameter {name!r} {why}", "see docs/control-api.md")
+def _parameter_error(name: str, problem: str) -> DomainError:
+    return DomainError(ErrorCode.BAD_REQUEST, f"the parameter {name!r} {problem}", "see docs/control-api.md")
 
 
-def _reference(text: str) -> str:
+def _check_reference(text: str) -> str:
     if not text.strip() or len(text) > 600 or not text.isprintable():
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{text[:80]!r} is not a reference")
     return text
 
 
-def number_of(what: str, reference: str) -> int:
+def parse_number_ref(description: str, reference: str) -> int:
     """Read a reference that must be a number, or raise DomainError."""
     if not _is_number(reference):
-        raise DomainError(ErrorCode.BAD_REFERENCE, f"{reference!r} is not the number of {what}")
+        raise DomainError(ErrorCode.BAD_REFERENCE, f"{reference!r} is not the number of {description}")
     return int(reference)
 
 
@@ -140,7 +156,7 @@ def _is_number(text: str) -> bool:
     return text.isascii() and text.isdigit() and len(text) <= 16
 
 
-def _check(body: Any) -> None:
+def _check_body(body: Any) -> None:
     """Apply the rules that the type of a body cannot express.
 
     Raises:
@@ -150,46 +166,46 @@ def _check(body: Any) -> None:
         if (value := getattr(body, field.name)) is None:
             continue
         if field.metadata and not field.metadata["minimum"] <= value <= field.metadata["maximum"]:
-            _refuse(
+            _refuse_request(
                 "{} must be a whole number from {minimum} to {maximum}".format(field.name, **field.metadata)
             )
         for path in {"path": [value], "paths": value}.get(field.name, ()):
             # The daemon's working folder is not the user's.
             if not Path(path).is_absolute() or "\0" in path:
-                _refuse(f"the path {path!r} is not absolute", "give the whole path")
+                _refuse_request(f"the path {path!r} is not absolute", "give the whole path")
             refuse_database(Path(path))
     match body:
         case PublishRequest(path=None, text=None, url=None):
-            _refuse("nothing to publish", "give a path, a text or a url")
+            _refuse_request("nothing to publish", "give a path, a text or a url")
         case PublishRequest(path=str(), text=str()) | PublishRequest(path=str(), url=str()):
-            _refuse("path cannot be combined with text or url")
+            _refuse_request("path cannot be combined with text or url")
         case EditRequest() if body == EditRequest():
-            _refuse("nothing to change", "give a path, a text, a title or tags")
+            _refuse_request("nothing to change", "give a path, a text, a title or tags")
         case EditRequest(restore=True) if not (body.path is body.text is body.base is None):
-            _refuse("restore goes with neither path, text nor base")
+            _refuse_request("restore goes with neither path, text nor base")
         case EditRequest(path=str(), text=str()):
-            _refuse("path cannot be combined with text")
+            _refuse_request("path cannot be combined with text")
         case CutRequest() if (body.path is None) == (body.text is None):
-            _refuse("a cutting needs a text", "give one of path and text")
+            _refuse_request("a cutting needs a text", "give one of path and text")
         case RetractRequest(words=str()):
             if body.circle is None or body.items or body.paths or body.last_import or body.trash:
-                _refuse("words go with a team, and with nothing else")
+                _refuse_request("words go with a team, and with nothing else")
         case RetractRequest(items=(), paths=(), last_import=False):
-            _refuse("nothing to retract", "give items, paths or last_import")
+            _refuse_request("nothing to retract", "give items, paths or last_import")
         case ImportRequest(paths=()):
-            _refuse("nothing to import", "give files or folders")
+            _refuse_request("nothing to import", "give files or folders")
         case SeenRequest() if not 0 <= body.upto <= TIME_MOST:
-            _refuse("use the upto of the news that were shown")
+            _refuse_request("use the upto of the news that were shown")
         case AddFeedRequest() if (body.address is None) == (body.path is None):
-            _refuse("give either an address or a path")
+            _refuse_request("give either an address or a path")
         case FeedChoice() if not 1 <= body.limit <= MAX_ITEMS:
-            _refuse(f"a feed has 1 to {MAX_ITEMS:,} items", "change the limit")
+            _refuse_request(f"a feed has 1 to {MAX_ITEMS:,} items", "change the limit")
         case FeedChoice(podcast=Podcast() as podcast):
             _check_podcast(podcast)
         case ExportFeedRequest():
-            _check(body.choice)
+            _check_body(body.choice)
             if body.choice.podcast and not body.base.startswith(_WEB_SCHEMES):
-                _refuse(
+                _refuse_request(
                     "a podcast needs the web address of its folder, since players take no relative ones",
                     "give a base such as https://example.org/show/",
                 )
@@ -197,12 +213,12 @@ def _check(body: Any) -> None:
 
 def _check_podcast(podcast: Podcast) -> None:
     if podcast.cover and not podcast.cover.startswith(_WEB_SCHEMES):
-        _refuse(
+        _refuse_request(
             f'the cover "{podcast.cover}" is not a web address', "put it on your site, and give its address"
         )
     if len(podcast.description.encode("utf-8", "replace")) > _MAX_DESCRIPTION_BYTES:
-        _refuse(f"a podcast's description may have {_MAX_DESCRIPTION_BYTES:,} bytes", "shorten it")
+        _refuse_request(f"a podcast's description may have {_MAX_DESCRIPTION_BYTES:,} bytes", "shorten it")
 
 
-def _refuse(message: str, hint: str = "") -> NoReturn:
+def _refuse_request(message: str, hint: str = "") -> NoReturn:
     raise DomainError(ErrorCode.BAD_REQUEST, message, hint)

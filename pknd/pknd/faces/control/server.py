@@ -22,22 +22,29 @@ from pknd.base import log
 from pknd.base.advice import KNOWS_VERBS, PROGRAM, in_words
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks, kept_up
-from pknd.faces.control.acts import Acts
-from pknd.faces.control.bindings import bind_all
-from pknd.faces.control.opening import opening_results
-from pknd.faces.control.replies import CLOSE_SECONDS, Handler, Streams, error_reply, errors_as_json
+from pknd.faces.control.bindings import bind_all_routes
+from pknd.faces.control.mutations import Mutations
+from pknd.faces.control.remote_results import remote_results_middleware
+from pknd.faces.control.replies import SHUTDOWN_SECONDS, Handler, Streams, error_reply, errors_as_json
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.storage.home import Home
 
 _LISTENERS = web.AppKey("listeners", list[ControlListener])
 """Holds the present listener, since a running application takes no new values."""
-_ADMITTED = web.RequestKey("admitted", ControlListener)
-_BACKLOG = 64
+_ADMITTED_BY = web.RequestKey("admitted", ControlListener)
+_LISTEN_BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
 # Requests below these paths can give something to the user's readers.
-_SHARING = ("/v1/items", "/v1/comments", "/v1/import", "/v1/folders", "/v1/circles", "/v1/export/bundle")
+_SHARING_PATHS = (
+    "/v1/items",
+    "/v1/comments",
+    "/v1/import",
+    "/v1/folders",
+    "/v1/circles",
+    "/v1/export/bundle",
+)
 
 
 class SocketUnusable(DomainError):
@@ -46,7 +53,7 @@ class SocketUnusable(DomainError):
 
 
 @asynccontextmanager
-async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
+async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Path]:
     """Serve the control API while the block runs; gives the socket's path.
 
     The caller holds the home's lock, so a socket found there belongs to a dead daemon. On leaving, streams
@@ -55,50 +62,52 @@ async def serving(home: Home, services: Services) -> AsyncIterator[Path]:
     Raises:
         SocketUnusable: the socket's folder or path is not ours to use.
     """
-    acts, streams, tasks = Acts(), Streams(), Tasks()
-    application = _application(services, acts, streams)
-    listeners = application[_LISTENERS] = [bind(home.socket)]
+    mutations, streams, tasks = Mutations(), Streams(), Tasks()
+    application = _build_application(services, mutations, streams)
+    listeners = application[_LISTENERS] = [bind_socket(home.socket)]
     runner = web.AppRunner(
         application,
         access_log=None,
         handler_cancellation=True,
-        shutdown_timeout=CLOSE_SECONDS,
+        shutdown_timeout=SHUTDOWN_SECONDS,
         lingering_time=_LINGER_SECONDS,
         auto_decompress=False,
     )
     try:
         await runner.setup()
-        await web.SockSite(runner, listeners[0].socket, backlog=_BACKLOG).start()
-        tasks.begin(kept_up("control socket", partial(_keep_socket, home, runner, _database(home))))
+        await web.SockSite(runner, listeners[0].socket, backlog=_LISTEN_BACKLOG).start()
+        tasks.begin(
+            kept_up("control socket", partial(_restore_deleted_socket, home, runner, _database_inode(home)))
+        )
         yield home.socket
     finally:
         await tasks.stop()
         system.delete(home.socket)
         await streams.close()
-        await acts.close()
+        await mutations.close()
         await runner.cleanup()
         listeners[0].socket.close()
 
 
-async def _keep_socket(home: Home, runner: web.AppRunner, database: int | None) -> None:
+async def _restore_deleted_socket(home: Home, runner: web.AppRunner, database_inode: int | None) -> None:
     """Listen anew when the socket's file is deleted, as by a cleaner of temporary files."""
     path = home.socket
     while True:
         await asyncio.sleep(SOCKET_LOOK_SECONDS)
         # A thread would cost more than the look. A deleted or replaced home is no longer this daemon's.
-        if not os.path.lexists(path) and _database(home) == database:
+        if not os.path.lexists(path) and _database_inode(home) == database_inode:
             for site in runner.sites:
                 await site.stop()
-            listener = runner.app[_LISTENERS][0] = bind(path)
-            await web.SockSite(runner, listener.socket, backlog=_BACKLOG).start()
+            listener = runner.app[_LISTENERS][0] = bind_socket(path)
+            await web.SockSite(runner, listener.socket, backlog=_LISTEN_BACKLOG).start()
             log.event("control.socket_renewed", LogLevel.WARNING, path=path)
 
 
-def _database(home: Home) -> int | None:
+def _database_inode(home: Home) -> int | None:
     return home.database.stat().st_ino if home.database.exists() else None
 
 
-def bind(path: Path) -> ControlListener:
+def bind_socket(path: Path) -> ControlListener:
     """Open the control channel at `path`.
 
     Raises:
@@ -116,30 +125,30 @@ def bind(path: Path) -> ControlListener:
         raise SocketUnusable(f"{path} cannot be made: {error.strerror}", "check the folder") from error
 
 
-def _application(services: Services, acts: Acts, streams: Streams) -> web.Application:
+def _build_application(services: Services, mutations: Mutations, streams: Streams) -> web.Application:
     application = web.Application(
-        middlewares=[own_user_only, errors_as_json, opening_results(services.finding.copies)],
+        middlewares=[require_same_user, errors_as_json, remote_results_middleware(services.finding.copies)],
         client_max_size=0,
     )
     application.on_response_prepare.append(partial(_add_headers, services))
-    bind_all(Router(application, acts, streams), services)
+    bind_all_routes(Router(application, mutations, streams), services)
     return application
 
 
 async def _add_headers(services: Services, request: web.Request, response: web.StreamResponse) -> None:
-    if _ADMITTED not in request:
+    if _ADMITTED_BY not in request:
         return
-    response.headers.update(request[_ADMITTED].proof)
+    response.headers.update(request[_ADMITTED_BY].proof)
     problems = [in_words(problem) for problem in services.problems()]
-    may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING)
-    if may_share and (warning := services.status.old_trust()):
+    may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_PATHS)
+    if may_share and (warning := services.status.stale_readers_warning()):
         problems.append(in_words(warning))
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)
 
 
 @web.middleware
-async def own_user_only(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def require_same_user(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse another user's connection, even where folder and socket modes let it through."""
     connection = None if request.transport is None else request.transport.get_extra_info("socket")
     try:
@@ -151,7 +160,7 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
         response = error_reply(ErrorBody(ErrorCode.OTHER_USER, "this pknd belongs to another user"))
         response.force_close()
         return response
-    request[_ADMITTED] = listener
+    request[_ADMITTED_BY] = listener
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
     KNOWS_VERBS.set(VERBS_HEADER in request.headers)
     return await handler(request)

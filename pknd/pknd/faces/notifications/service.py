@@ -24,18 +24,18 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
     from pknd.faces.notifications.wording import Notification
 
-Show = Callable[["Notification"], Awaitable[bool]]
+ShowNotification = Callable[["Notification"], Awaitable[bool]]
 """Shows a notification, and returns whether it could."""
 
 QUIET_SECONDS = 3.0
 """A burst has ended when nothing arrives for so long."""
-PAUSE_SECONDS = 15.0
+MIN_GAP_SECONDS = 15.0
 """Between two notifications. Also the time in which peers connect after a start or a sleep."""
-LOOK_SECONDS = 60.0
+POLL_SECONDS = 60.0
 """Between two looks at the date, and for a missing service. A long timer would stand still during sleep."""
-_BURST_SECONDS, _CATCH_UP_SECONDS = 30.0, 300.0
+_MAX_BURST_SECONDS, _MAX_CATCH_UP_SECONDS = 30.0, 300.0
 """The longest that steady arrivals, and an unfinished sync, hold a notification back."""
-_CAUSES = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
+_WAKEUP_TOPICS = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
 
 
 class Notifications:
@@ -53,13 +53,13 @@ class Notifications:
     ) -> None:
         self._env, self._config, self._people, self._news = env, config, people, news
         self._is_catching_up, self._sign_in = is_catching_up, sign_in
-        self._wakeup = env.store.changes.wakeup(*_CAUSES)
-        self._browsers: list[Show] = []
-        self._phones: dict[str, Show] = {}
+        self._wakeup = env.store.changes.wakeup(*_WAKEUP_TOPICS)
+        self._browsers: list[ShowNotification] = []
+        self._phones: dict[str, ShowNotification] = {}
         self._notifier: Notifier | None = None
-        self._turn = asyncio.Lock()
-        self._clicks = Tasks()
-        self._problem = ""
+        self._connect_lock = asyncio.Lock()
+        self._click_tasks = Tasks()
+        self._logged_problem = ""
 
     @property
     def is_on(self) -> bool:
@@ -72,16 +72,18 @@ class Notifications:
 
     async def run(self) -> None:
         while True:
-            while not self._is_wanted():
+            while not self._should_notify():
                 await self._wakeup.wait()
             try:
-                await self._serve("computer", self._show_here, self._wakeup, self._is_wanted)
+                await self._serve_screen(
+                    "computer", self._show_on_computer, self._wakeup, self._should_notify
+                )
             finally:
-                await self._clicks.stop()
+                await self._click_tasks.stop()
                 if self._notifier is not None:
                     await self._notifier.close()
 
-    async def serve_browser(self, show: Show) -> None:
+    async def serve_browser(self, show: ShowNotification) -> None:
         """Let a browser of this computer stand in for the system, until the caller is cancelled."""
         self._browsers.append(show)
         self._wakeup.set()
@@ -90,63 +92,69 @@ class Notifications:
         finally:
             self._browsers.remove(show)
 
-    async def serve_phone(self, name: str, show: Show) -> None:
+    async def serve_phone(self, name: str, show: ShowNotification) -> None:
         """Notify on a phone until it listens anew. A stream that it left in its sleep still takes writes."""
         self._phones[name] = show
-        wakeup = self._env.store.changes.wakeup(*_CAUSES)
-        await self._serve(name, show, wakeup, lambda: self._phones[name] is show)
+        wakeup = self._env.store.changes.wakeup(*_WAKEUP_TOPICS)
+        await self._serve_screen(name, show, wakeup, lambda: self._phones[name] is show)
 
-    async def reaches_system(self) -> bool:
+    async def can_notify_system(self) -> bool:
         """Tell whether the user has agreed, and the system takes notifications now."""
         if not self.is_on:
             return False
-        async with self._turn:
+        async with self._connect_lock:
             self._notifier = self._notifier or system.notifier()
             try:
                 await self._notifier.connect()
             except OSError as error:
-                self._log(error)
+                self._log_unavailable(error)
                 return False
         return True
 
     async def system_problem(self) -> str:
         """Say why a browser should stand in for the system; empty if none is needed."""
-        if await self.reaches_system() and self._notifier:
+        if await self.can_notify_system() and self._notifier:
             return self._notifier.caveat
         return "pkn cannot reach the notifications of this computer."
 
-    def _is_wanted(self) -> bool:
+    def _should_notify(self) -> bool:
         # A browser listens only if the user has agreed there.
-        answer = self._config.config.notifications
-        return bool(self._browsers) if answer is None else answer
+        setting = self._config.config.notifications
+        return bool(self._browsers) if setting is None else setting
 
-    async def _serve(self, screen: str, show: Show, wakeup: Wakeup, is_wanted: Callable[[], bool]) -> None:
+    async def _serve_screen(
+        self, screen: str, show: ShowNotification, wakeup: Wakeup, should_notify: Callable[[], bool]
+    ) -> None:
         from pknd.faces.notifications.backlog import Backlog
 
         backlog, is_woken = Backlog(self._env, self._people, self._news, screen), False
-        while is_wanted():
+        while should_notify():
             # After a change the look waits too, since a large sync would cause one each second.
-            if is_woken or await backlog.pending():
-                await asyncio.sleep(0 if is_woken else PAUSE_SECONDS)
+            if is_woken or await backlog.next_notification():
+                await asyncio.sleep(0 if is_woken else MIN_GAP_SECONDS)
                 await self._wait_for_quiet()
                 # The user may have read, signed or switched off meanwhile.
-                if is_wanted() and (pending := await backlog.pending()) and await show(pending.notification):
+                if (
+                    should_notify()
+                    and (pending := await backlog.next_notification())
+                    and await show(pending.notification)
+                ):
                     # With a full disk only the write is repeated, and not the notification.
-                    await kept_up("notified", partial(backlog.mark_shown, pending), pause=LOOK_SECONDS)
-                    await asyncio.sleep(PAUSE_SECONDS)
-            is_woken = await wakeup.wait(LOOK_SECONDS, gather=1)
+                    await kept_up("notified", partial(backlog.mark_shown, pending), pause=POLL_SECONDS)
+                    await asyncio.sleep(MIN_GAP_SECONDS)
+            is_woken = await wakeup.wait(POLL_SECONDS, gather=1)
 
     async def _wait_for_quiet(self) -> None:
-        began = self._env.monotonic()
+        started_at = self._env.monotonic()
         arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:
             has_more = await arrivals.wait(0, gather=QUIET_SECONDS)
-            limit = _CATCH_UP_SECONDS if self._is_catching_up() else _BURST_SECONDS if has_more else 0
-            if self._env.monotonic() - began >= limit:
+            limit = _MAX_CATCH_UP_SECONDS if self._is_catching_up() else _MAX_BURST_SECONDS if has_more else 0
+            if self._env.monotonic() - started_at >= limit:
                 return
 
-    async def _show_here(self, notification: Notification) -> bool:
-        if await self.reaches_system() and (notifier := self._notifier):
+    async def _show_on_computer(self, notification: Notification) -> bool:
+        if await self.can_notify_system() and (notifier := self._notifier):
             if notifier.caveat and await self._show_in_browser(notification):
                 return True
 
@@ -155,15 +163,15 @@ class Notifications:
 
             try:
                 await notifier.show(
-                    notification.title, notification.body, lambda: self._clicks.begin(open_view())
+                    notification.title, notification.body, lambda: self._click_tasks.begin(open_view())
                 )
             except OSError as error:
-                self._log(error)
+                self._log_unavailable(error)
                 if isinstance(error, TimeoutError):
                     # The service has it, and may still show it.
                     return True
             else:
-                self._problem = ""
+                self._logged_problem = ""
                 log.event("notification.shown")
                 return True
         return await self._show_in_browser(notification)
@@ -171,7 +179,7 @@ class Notifications:
     async def _show_in_browser(self, notification: Notification) -> bool:
         return bool(self._browsers) and await self._browsers[-1](notification)
 
-    def _log(self, error: OSError) -> None:
-        if (problem := str(error) or "the service does not answer") != self._problem:
-            self._problem = problem
+    def _log_unavailable(self, error: OSError) -> None:
+        if (problem := str(error) or "the service does not answer") != self._logged_problem:
+            self._logged_problem = problem
             log.event("notification.unavailable", error=problem)

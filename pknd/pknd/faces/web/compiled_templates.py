@@ -19,8 +19,8 @@ class CompiledTemplates(FileSystemBytecodeCache):
     """The files lie with Python's own bytecode, or in the home if the installation is read-only."""
 
     def __init__(self, home: Path) -> None:
-        beside = Path(__file__).with_name("__pycache__")
-        folder = beside if os.access(beside, os.W_OK) else home / "compiled"
+        pycache = Path(__file__).with_name("__pycache__")
+        folder = pycache if os.access(pycache, os.W_OK) else home / "compiled"
         super().__init__(str(folder), f"template-%s.{sys.implementation.cache_tag}.pyc")
 
     def get_source_checksum(self, source: str) -> str:

@@ -26,49 +26,49 @@ from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import did_key
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
-from pknd.faces.news_words import entry
+from pknd.faces.news_words import describe_news
 from pknd.faces.services import Services
 from pknd.faces.web import static_files
-from pknd.faces.web.common import signs
-from pknd.faces.web.common.advice import way_on
-from pknd.faces.web.common.mentions import with_mentions
+from pknd.faces.web.common import icons
+from pknd.faces.web.common.advice import link_for_hint
+from pknd.faces.web.common.mentions import link_mentions
 from pknd.faces.web.common.pending import PendingFiles
 from pknd.faces.web.common.words import (
-    AUDIENCES,
+    BUILTIN_AUDIENCES,
     Speaker,
-    calendar_day,
-    day,
-    few,
-    former_member,
-    listed,
-    moment,
-    readers,
-    sentence,
-    speaker,
-    speaker_of,
-    spoken_by,
-    when,
+    as_former_member,
+    as_sentence,
+    build_speaker,
+    credit_speaker,
+    describe_audience,
+    format_calendar_day,
+    format_date_time,
+    format_relative_time,
+    format_utc_date,
+    join_with_and,
+    speaker_from_person,
+    summarise_names,
 )
 from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
-from pknd.faces.web.phone.allowed import is_offered
+from pknd.faces.web.phone.allowed import is_open_to_phones
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
-UNREAD = web.RequestKey("unread", int)
-SHOWN = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
+UNREAD_COUNT = web.RequestKey("unread", int)
+RENDERED_TEMPLATE = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The template of the answer and its values, for the sidebar."""
-STAMP = web.RequestKey("stamp", int)
+TREE_STAMP = web.RequestKey("stamp", int)
 """The state of the trees before the view was read. Scripts ask whether it has changed."""
 REVISION = web.RequestKey("revision", str)
 """`Face.revision` before the view was read."""
 WARNINGS = web.RequestKey("warnings", Sequence[str])
-SHOWN_TOPICS = (Topic.COMMITS, Topic.WRITING)
+VIEW_TOPICS = (Topic.COMMITS, Topic.WRITING)
 ON_PHONE = web.AppKey("on_phone", bool)
-IN_PLACE = "Pkn-View"
+IN_PLACE_HEADER = "Pkn-View"
 """The header with which static/workplace/navigation.js fetches the view that a link leads to."""
 _MAX_DIGITS = 9
 _MAX_OPENED_INVITATIONS = 16
@@ -86,56 +86,62 @@ def cookie_name(port: int) -> str:
     return f"pkn-{port}"
 
 
-def digest(shown: object) -> str:
+def digest(view_data: object) -> str:
     """Digest the data of a view or of a part of it, so that the script can tell a change."""
-    return blake2b(ascii(shown).encode(), digest_size=8).hexdigest()
+    return blake2b(ascii(view_data).encode(), digest_size=8).hexdigest()
 
 
-class Near:
+class KnownPeople:
     """The people whom this machine knows, for the names in the margin."""
 
-    def __init__(self, people: Iterable[Person], pairs: Collection[str], circle: str | None = None) -> None:
+    def __init__(
+        self, people: Iterable[Person], teams_of_two: Collection[str], circle: str | None = None
+    ) -> None:
         """`circle` has the text that is shown. All who wrote there were members at the time.
 
-        `pairs` names the teams of two.
+        `teams_of_two` names the teams of two.
         """
         self.people = tuple(people)
-        self.connections = [person for person in self.people if any(team in pairs for team in person.circles)]
-        self._notes_of_pairs = {f"in {team}" for team in pairs}
+        self.connections = [
+            person for person in self.people if any(team in teams_of_two for team in person.circles)
+        ]
+        self._pair_notes = {f"in {team}" for team in teams_of_two}
         self._circle = circle
-        self._by_id = {person.id: person for person in self.people}
+        self._people_by_id = {person.id: person for person in self.people}
         self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
-        self.trusted = [self.called(one) for one in self.people if one.trust is Trust.TRUSTED]
+        self.trusted_names = [
+            self.display_name(person) for person in self.people if person.trust is Trust.TRUSTED
+        ]
 
     def __getitem__(self, author: str) -> Person | None:
-        return self._by_id.get(author)
+        return self._people_by_id.get(author)
 
     @staticmethod
-    def called(person: Person) -> str:
+    def display_name(person: Person) -> str:
         return person.petname or person.name or person.id[-10:]
 
-    def via(self, author: str, voucher: str | None = None) -> str | None:
+    def voucher_name(self, author: str, voucher: str | None = None) -> str | None:
         """The name of who vouches for a person."""
-        person = self._by_id.get(author)
-        known = voucher or next(iter(person.vouched_by if person is not None else ()), None)
-        through = None if known is None else self._by_id.get(known)
-        return None if through is None else self.called(through)
+        person = self._people_by_id.get(author)
+        voucher_id = voucher or next(iter(person.vouched_by if person is not None else ()), None)
+        vouching_person = None if voucher_id is None else self._people_by_id.get(voucher_id)
+        return None if vouching_person is None else self.display_name(vouching_person)
 
-    def placed(self, person: Person, via: str | None) -> Speaker:
-        return self._without_pair(speaker_of(person, via))
+    def person_speaker(self, person: Person, voucher_name: str | None) -> Speaker:
+        return self._hide_pair_team(speaker_from_person(person, voucher_name))
 
-    def _without_pair(self, by: Speaker) -> Speaker:
-        return replace(by, note="connected") if by.note in self._notes_of_pairs else by
+    def _hide_pair_team(self, person: Speaker) -> Speaker:
+        return replace(person, note="connected") if person.note in self._pair_notes else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
         """The author of an item, or the person whose words it carries."""
-        return spoken_by(item.speaker, self._author(item))
+        return credit_speaker(item.speaker, self._author_speaker(item))
 
-    def _author(self, item: ItemSummary) -> Speaker:
+    def _author_speaker(self, item: ItemSummary) -> Speaker:
         if item.feed:
             return Speaker(item.feed, item.feed, 0, is_feed=True)
-        person = self._by_id.get(item.author)
-        by = speaker(
+        person = self._people_by_id.get(item.author)
+        author = build_speaker(
             item.author,
             item.author_name,
             claimed=item.author_claimed,
@@ -144,59 +150,76 @@ class Near:
             circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
             former_circles=() if person is None else person.former_circles,
             met_in=() if person is None else person.met_in,
-            via=self.via(item.author) if item.distance not in (None, 0, 1) else None,
+            voucher_name=self.voucher_name(item.author) if item.distance not in (None, 0, 1) else None,
         )
-        by = self._without_pair(by)
-        if item.through and item.trust is Trust.NONE and by.far > 1:
-            return replace(by, note=f"through {item.through}")
-        return former_member(by, item.audience) if item.author_left and item.trust is Trust.NONE else by
+        author = self._hide_pair_team(author)
+        if item.through and item.trust is Trust.NONE and author.distance > 1:
+            return replace(author, note=f"through {item.through}")
+        return (
+            as_former_member(author, item.audience)
+            if item.author_left and item.trust is Trust.NONE
+            else author
+        )
 
-    def writer(self, item: ItemSummary) -> Speaker:
+    def first_writer(self, item: ItemSummary) -> Speaker:
         """The first writer of an item."""
-        if (first := item.begun_by) is None:
+        if (first_author := item.begun_by) is None:
             return self.speaker(item)
-        by = self.by_id(first.author, first.author_name, claimed=first.author_claimed, own=first.own)
-        person = self._by_id.get(first.author)
+        writer = self.speaker_by_id(
+            first_author.author,
+            first_author.author_name,
+            claimed=first_author.author_claimed,
+            own=first_author.own,
+        )
+        person = self._people_by_id.get(first_author.author)
         has_left = (
             person is not None and item.audience in person.former_circles and person.trust is Trust.NONE
         )
-        return spoken_by(item.speaker, former_member(by, item.audience) if has_left else by)
+        return credit_speaker(item.speaker, as_former_member(writer, item.audience) if has_left else writer)
 
-    def by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
+    def speaker_by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
         """A person who is named in a remark."""
         if own:
             return Speaker(author, "You", 0)
-        person = self._by_id.get(author)
+        person = self._people_by_id.get(author)
         if person is None:
-            return speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
-        by = self.placed(person, self.via(author))
-        return former_member(by, self._circle) if self._circle and _is_stranger(person) else by
+            return build_speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
+        named_person = self.person_speaker(person, self.voucher_name(author))
+        return (
+            as_former_member(named_person, self._circle)
+            if self._circle and _is_stranger(person)
+            else named_person
+        )
 
-    def member(self, one: CircleMember) -> str:
+    def member_name(self, member: CircleMember) -> str:
         """The name of a person in a circle; a claimed one stands in quotes."""
-        if self.me is not None and one.id == self.me.id:
+        if self.me is not None and member.id == self.me.id:
             return "you"
-        return f"“{one.name}”" if one.claimed else one.name
+        return f"“{member.name}”" if member.claimed else member.name
 
-    def others_in(self, circle: Circle) -> str:
+    def other_member_names(self, circle: Circle) -> str:
         """Name the people who are in a circle with the user."""
         people = circle.members if circle.owner_left else (circle.owner, *circle.members)
-        return few([self.member(one) for one in people if self.me is None or one.id != self.me.id])
+        return summarise_names(
+            [self.member_name(member) for member in people if self.me is None or member.id != self.me.id]
+        )
 
-    def commenter(self, comment: Comment) -> Speaker:
-        by = self.by_id(comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own)
+    def comment_speaker(self, comment: Comment) -> Speaker:
+        commenter = self.speaker_by_id(
+            comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
+        )
         # The list of people lacks the name that a colleague has in a circle.
-        if by.far == 1 and not comment.author_claimed:
-            by = replace(by, name=comment.author_name)
+        if commenter.distance == 1 and not comment.author_claimed:
+            commenter = replace(commenter, name=comment.author_name)
         # Verdicts and shares come here too.
-        return spoken_by(comment.speaker, by) if isinstance(comment, Comment) else by
+        return credit_speaker(comment.speaker, commenter) if isinstance(comment, Comment) else commenter
 
 
 def _is_stranger(person: Person) -> bool:
     return person.trust is Trust.NONE and person.distance is None and not person.circles
 
 
-class _Templates(Environment):
+class _TemplateEnvironment(Environment):
     def make_globals(self, d: MutableMapping[str, Any] | None) -> MutableMapping[str, Any]:
         # Each import and include walks Jinja's own ChainMap, which took a fifth of a page's view.
         return {**self.globals, **(d or {})}
@@ -226,16 +249,16 @@ class Face:
         self.changes = changes
         self.home = home
         self.port = 0
-        self._run = random_bytes(4).hex()
+        self._run_id = random_bytes(4).hex()
         self.renderer = Renderer()
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
-        self.pending = PendingFiles(random_bytes)
-        self.offers: FIFOCache[str, str] = FIFOCache(_MAX_OPENED_INVITATIONS)
+        self.pending_files = PendingFiles(random_bytes)
+        self.opened_invitations: FIFOCache[str, str] = FIFOCache(_MAX_OPENED_INVITATIONS)
         """The texts of invitation files that were opened."""
-        self._saved: dict[str, dict[str, Any]] = {}
-        self._near: tuple[int, Near] | None = None
-        self._templates = _Templates(
+        self._flash_by_cookie: dict[str, dict[str, Any]] = {}
+        self._cached_people: tuple[int, KnownPeople] | None = None
+        self._templates = _TemplateEnvironment(
             loader=PackageLoader("pknd.faces.web"),
             autoescape=select_autoescape(default=True),
             # A template declares each optional value with the filter `default`.
@@ -246,68 +269,76 @@ class Face:
             bytecode_cache=CompiledTemplates(home),
         )
         self._templates.filters |= {
-            "when": lambda time: when(time, self.now()),
+            "when": lambda time: format_relative_time(time, self.now()),
             "size": amounts.size,
             "clock": amounts.format_duration,
-            "day": day,
-            "calendar_day": calendar_day,
-            "moment": moment,
+            "day": format_utc_date,
+            "calendar_day": format_calendar_day,
+            "moment": format_date_time,
             "digest": digest,
-            "listed": listed,
-            "sentence": sentence,
+            "listed": join_with_and,
+            "sentence": as_sentence,
             "counted": amounts.count,
             "undelivered_words": undelivered_words,
-            "way": way_on,
-            "news_entry": entry,
-            "with_mentions": with_mentions,
+            "way": link_for_hint,
+            "news_entry": describe_news,
+            "with_mentions": link_mentions,
             "in_words": in_words,
         }
         self._templates.globals |= {
-            **{one.__name__: one for one in (signs.icon, signs.avatar, signs.tile)},
-            "kind_icon": signs.kind_icon,
+            **{function.__name__: function for function in (icons.icon, icons.avatar, icons.tile)},
+            "kind_icon": icons.kind_icon,
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
             "guest_waits": GUEST_WAITS,
             "guest_is_late": GUEST_IS_LATE,
-            "marked": signs.marked,
-            "hue": signs.hue,
+            "marked": icons.marked,
+            "hue": icons.hue,
             "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,
             "notifications": services.notifications,
             "left_teams": self.left_teams,
             "may_remark": self.may_remark,
             "team_names": self.team_names,
-            "pairs": self.pairs,
-            "only_in_teams": self.only_in_teams,
-            "old_trust": services.status.old_trust,
+            "pairs": self.teams_of_two,
+            "only_in_teams": self.has_only_teams,
+            "old_trust": services.status.stale_readers_warning,
             "most_uploaded": MAX_COPIED_BYTES,
         }
 
-    def prepare(self) -> None:
+    def preload(self) -> None:
         """Load the static files and the templates of the first views; blocking."""
         static_files.version()
         renderer_fingerprint()
-        shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
-        for name in (*shared, "home", "news", "alerts", "search", "found"):
+        shared_templates = (
+            "base",
+            "parts",
+            "sidebar",
+            "icons",
+            "collection/parts",
+            "collection/tree",
+            "verdicts",
+        )
+        for name in (*shared_templates, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")
 
     def revision(self) -> str:
         """Name this run and count its changes. A view asks for nothing while this stays the same."""
-        return f"{self._run}-{self.changes.count(*SHOWN_TOPICS)}"
+        return f"{self._run_id}-{self.changes.count(*VIEW_TOPICS)}"
 
     def left_teams(self) -> list[str]:
         """Name the teams and sections that the user is out of, as their pages do."""
         view = self.social.people.view
-        return [audience_label(view, one) for one in view.left_circles]
+        return [audience_label(view, team) for team in view.left_circles]
 
     def may_remark(self, item: ItemDetail) -> bool:
         """Tell whether an item's view has forms for remarks. A sent note is discussed in its question."""
         is_sent_note = item.origin is not None and not item.origin.kept
         return not (item.moved_to or is_sent_note or item.audience in self.left_teams())
 
-    def only_in_teams(self) -> bool:
+    def has_only_teams(self) -> bool:
         """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
         view = self.social.people.view
         return bool(view.circles.keys() - view.teams_of_two.keys()) and not view.trusted
@@ -315,13 +346,13 @@ class Face:
     def only_team(self) -> str | None:
         """Name the team of a user with one team and no friends. Its home is the user's home too."""
         teams = self.team_names()
-        return teams[0] if len(teams) == 1 and self.only_in_teams() else None
+        return teams[0] if len(teams) == 1 and self.has_only_teams() else None
 
     def team_names(self) -> list[str]:
         """List the user's teams, without their restricted sections."""
-        return [one.name for one in self.library.collections.teams()]
+        return [team.name for team in self.library.collections.teams()]
 
-    def pairs(self) -> dict[str, str | None]:
+    def teams_of_two(self) -> dict[str, str | None]:
         """Map the name of each team of two to the other person's id, once that person has joined."""
         view = self.social.people.view
         return {
@@ -331,98 +362,115 @@ class Face:
 
     def is_contact(self, person: str) -> bool:
         """Tell whether an id is that of a friend, a colleague or a connection."""
-        steps = self.social.people.view.search_distances
-        return person.startswith("did:") and any(did_key(key) == person for key in steps if steps[key] == 1)
-
-    async def near(self) -> Near:
-        """The people known here, with the number of their items."""
-        return Near((await self.social.people.people()).people, self.pairs())
-
-    async def speakers(self, *, within_ms: int = 0) -> Near:
-        """The same without these numbers, as they are now or were a moment ago."""
-        if self._near is None or self.now() - self._near[0] > within_ms:
-            people = (await self.social.people.people(with_counts=False)).people
-            self._near = self.now(), Near(people, self.pairs())
-        return self._near[1]
-
-    async def speakers_of(self, item: ItemDetail) -> Near:
-        """Return the people for an item's view, where former members of its circle are no strangers."""
-        near = await self.speakers()
-        is_in_circle = item.audience not in AUDIENCES and any(
-            item.audience == one.name for one in await self.circles()
+        distances = self.social.people.view.search_distances
+        return person.startswith("did:") and any(
+            did_key(key) == person for key in distances if distances[key] == 1
         )
-        return Near(near.people, self.pairs(), item.audience) if is_in_circle else near
 
-    async def circles(self, *, counted: bool = False) -> list[Circle]:
+    async def known_people_with_counts(self) -> KnownPeople:
+        """The people known here, with the number of their items."""
+        return KnownPeople((await self.social.people.people()).people, self.teams_of_two())
+
+    async def known_people(self, *, max_age_ms: int = 0) -> KnownPeople:
+        """The same without these numbers, as they are now or were a moment ago."""
+        if self._cached_people is None or self.now() - self._cached_people[0] > max_age_ms:
+            people = (await self.social.people.people(with_counts=False)).people
+            self._cached_people = self.now(), KnownPeople(people, self.teams_of_two())
+        return self._cached_people[1]
+
+    async def known_people_for(self, item: ItemDetail) -> KnownPeople:
+        """Return the people for an item's view, where former members of its circle are no strangers."""
+        known_people = await self.known_people()
+        is_in_circle = item.audience not in BUILTIN_AUDIENCES and any(
+            item.audience == circle.name for circle in await self.joined_circles()
+        )
+        return (
+            KnownPeople(known_people.people, self.teams_of_two(), item.audience)
+            if is_in_circle
+            else known_people
+        )
+
+    async def joined_circles(self, *, counted: bool = False) -> list[Circle]:
         """List the circles that the user is in. Counting their items reads an index of all."""
-        return [one for one in (await self.social.circles.circles(with_counts=counted)).circles if one.joined]
+        return [
+            circle
+            for circle in (await self.social.circles.circles(with_counts=counted)).circles
+            if circle.joined
+        ]
 
     async def writable_circles(self) -> list[Circle]:
         """List the circles to which the user can add items."""
-        return [one for one in await self.circles() if not one.reader]
+        return [circle for circle in await self.joined_circles() if not circle.reader]
 
-    async def readers(self, item: ItemDetail, near: Near) -> str:
+    async def describe_readers(self, item: ItemDetail, known_people: KnownPeople) -> str:
         """Say who can read an item, in a sentence."""
-        if item.audience not in AUDIENCES:
-            for circle in await self.circles():
+        if item.audience not in BUILTIN_AUDIENCES:
+            for circle in await self.joined_circles():
                 if circle.name == item.audience:
-                    others = near.others_in(circle) or "nobody else yet"
+                    others = known_people.other_member_names(circle) or "nobody else yet"
                     noun = "section" if circle.team else "team"
                     return f"The {noun} {circle.name} can read this: you, with {others}."
-        return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
+        return describe_audience(
+            item.audience,
+            known_people.trusted_names,
+            is_own=item.trust is Trust.SELF,
+            author=item.author_name,
+        )
 
     def render(
         self, request: web.Request, template: str, *, status: int = 200, **context: Any
     ) -> web.Response:
         """Render a template as the answer."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
-            context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
+            context["saved"] = self._flash_by_cookie.pop(request.get(COOKIE, ""), None)
         if "Sec-Fetch-Mode" in request.headers:
             # The ending tells this view's forms from all others (sent_forms.py).
             context["token"] = f"{self.gate.form_token(request.get(COOKIE, ''))}.{self.random_bytes(6).hex()}"
-        request[SHOWN] = template, context
-        text = self.text(request, template, **context)
+        request[RENDERED_TEMPLATE] = template, context
+        text = self.render_text(request, template, **context)
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
 
-    def text(self, request: web.Request, template: str, **context: Any) -> str:
+    def render_text(self, request: web.Request, template: str, **context: Any) -> str:
         return self._templates.get_template(template).render(
             here=context.pop("here", request.path),
-            stamp=request.get(STAMP, 0),
+            stamp=request.get(TREE_STAMP, 0),
             revision=request.get(REVISION, ""),
-            keeps_frame=IN_PLACE in request.headers,
+            keeps_frame=IN_PLACE_HEADER in request.headers,
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
-            unread=request.get(UNREAD, 0),
+            unread=request.get(UNREAD_COUNT, 0),
             token=context.pop("token", None) or self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )
 
-    def saved(self, request: web.Request, address: str, warnings: Sequence[str]) -> web.Response:
+    def redirect_with_warnings(
+        self, request: web.Request, address: str, warnings: Sequence[str]
+    ) -> web.Response:
         """Go to an address. Its view shows the warnings once."""
-        self._saved[request[COOKIE]] = {"warnings": warnings}
+        self._flash_by_cookie[request[COOKIE]] = {"warnings": warnings}
         request[WARNINGS] = warnings
-        return go_to(address)
+        return redirect_to(address)
 
-    def stranger(self, request: web.Request) -> web.Response:
+    def render_not_admitted(self, request: web.Request) -> web.Response:
         """For a browser that was not let in."""
         return self.render(request, "enter.html", status=403)
 
-    def trouble(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
+    def render_error(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
         """Say what was wrong, and where to go on."""
-        way = way_on(hint)
-        if way is not None and ON_PHONE in request.app and not is_offered(way.address):
-            way = None
+        link = link_for_hint(hint)
+        if link is not None and ON_PHONE in request.app and not is_open_to_phones(link.address):
+            link = None
         return self.render(
             request,
             "trouble.html",
             status=status,
             message=message,
             hint=hint,
-            way=way,
+            way=link,
             is_fault=status == web.HTTPInternalServerError.status_code,
         )
 
-    async def form(self, request: web.Request) -> MultiMapping[Any]:
+    async def read_form(self, request: web.Request) -> MultiMapping[Any]:
         """Read the fields of a form that the web interface has sent.
 
         Raises:
@@ -432,34 +480,34 @@ class Face:
         self.check_token(request, fields.get(TOKEN_FIELD, ""))
         return fields
 
-    def check_token(self, request: web.Request, given: object) -> None:
+    def check_token(self, request: web.Request, token: object) -> None:
         """Refuse a form or a socket that does not bring this browser's token."""
         expected = self.gate.form_token(request[COOKIE])
-        signed = given.partition(".")[0] if isinstance(given, str) else ""
-        if not (signed.isascii() and hmac.compare_digest(signed, expected)):
+        signed_part = token.partition(".")[0] if isinstance(token, str) else ""
+        if not (signed_part.isascii() and hmac.compare_digest(signed_part, expected)):
             raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
 
 
 FACE = web.AppKey("face", Face)
 
 
-def field(fields: Mapping[str, Any], name: str) -> str:
+def form_field(fields: Mapping[str, Any], name: str) -> str:
     """A text of a form, empty where there is none; browsers send line breaks as CR LF."""
     value = fields.get(name, "")
     return value.replace("\r\n", "\n") if isinstance(value, str) else ""
 
 
-def number(query: Mapping[str, str], name: str) -> int:
+def query_number(query: Mapping[str, str], name: str) -> int:
     """Read a count from an address; 0 for anything else."""
-    given = query.get(name, "")[:_MAX_DIGITS]
-    return int(given) if given.isdecimal() else 0
+    digits = query.get(name, "")[:_MAX_DIGITS]
+    return int(digits) if digits.isdecimal() else 0
 
 
-def own_address(given: str) -> str | None:
+def local_address(address: str) -> str | None:
     """Accept an address from a form only if it stays within the web interface."""
-    return given if re.fullmatch(r"/(?![/\\])[!-~]*", given) else None
+    return address if re.fullmatch(r"/(?![/\\])[!-~]*", address) else None
 
 
-def go_to(address: str) -> web.Response:
+def redirect_to(address: str) -> web.Response:
     """Redirect after a form, so that a reload does not send it again."""
     return web.Response(status=303, headers={"Location": address})

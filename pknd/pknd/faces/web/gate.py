@@ -28,37 +28,39 @@ class Gate:
         self, secret: bytes, *, random_bytes: Callable[[int], bytes], monotonic: Callable[[], float]
     ) -> None:
         self._secret = secret
-        self._random = random_bytes
+        self._random_bytes = random_bytes
         self._monotonic = monotonic
         self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_INVITATIONS)
 
     def invite(self, target: str = "/") -> str:
         """Make an invitation: the last part of an address that opens once, and leads to `target`."""
-        token = _text(self._random(_TOKEN_BYTES))
+        token = _encode_base64(self._random_bytes(_TOKEN_BYTES))
         self._invitations[token] = self._monotonic() + INVITATION_SECONDS, target
         return token
 
-    def enter(self, token: str) -> tuple[str, str] | None:
+    def redeem_invitation(self, token: str) -> tuple[str, str] | None:
         """Take an invitation; the cookie and the target, None where it is not good (any more)."""
-        until, target = self._invitations.pop(token, (None, ""))
-        if until is None or until < self._monotonic():
+        expires_at, target = self._invitations.pop(token, (None, ""))
+        if expires_at is None or expires_at < self._monotonic():
             return None
-        name = _text(self._random(_TOKEN_BYTES))
-        return f"{name}.{self._signed(name, 'cookie')}", target
+        session_id = _encode_base64(self._random_bytes(_TOKEN_BYTES))
+        return f"{session_id}.{self._sign(session_id, 'cookie')}", target
 
-    def knows(self, cookie: str) -> bool:
+    def is_valid_cookie(self, cookie: str) -> bool:
         """Tell whether this gate issued a cookie."""
-        name, _, signature = cookie.partition(".")
-        return hmac.compare_digest(signature.encode(), self._signed(name, "cookie").encode())
+        session_id, _, signature = cookie.partition(".")
+        return hmac.compare_digest(signature.encode(), self._sign(session_id, "cookie").encode())
 
     def form_token(self, cookie: str) -> str:
         """The token that each form carries: another site cannot read it, and so cannot send the form."""
-        return self._signed(cookie, "form")
+        return self._sign(cookie, "form")
 
-    def _signed(self, value: str, purpose: str) -> str:
-        person = f"pkn page {purpose}".encode()
-        return _text(blake2b(value.encode(), key=self._secret, person=person, digest_size=24).digest())
+    def _sign(self, value: str, purpose: str) -> str:
+        personalisation = f"pkn page {purpose}".encode()
+        return _encode_base64(
+            blake2b(value.encode(), key=self._secret, person=personalisation, digest_size=24).digest()
+        )
 
 
-def _text(data: bytes) -> str:
+def _encode_base64(data: bytes) -> str:
     return urlsafe_b64encode(data).decode().rstrip("=")

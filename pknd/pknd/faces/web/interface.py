@@ -12,7 +12,7 @@ from aiohttp import web
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.invitations.text import MAX_READ
 from pknd.base import log
-from pknd.faces.control.acts import Acts
+from pknd.faces.control.mutations import Mutations
 from pknd.faces.services import Services
 from pknd.faces.web.gate import HOST, SECRET_BYTES, Gate
 from pknd.faces.web.listening import listen
@@ -36,9 +36,9 @@ class WebInterface:
         self._services = services
         self._runner: web.AppRunner | None = None
         self._face: Face | None = None
-        self._acts = Acts()
+        self._mutations = Mutations()
         self.phones = PhoneAccess(env, config, self._phone_application)
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def open(self, target: str = "/") -> str:
         """Return an address that admits one browser, and leads it to the path `target`.
@@ -50,34 +50,34 @@ class WebInterface:
         await self.phones.resume()
         return f"http://{HOST}:{face.port}/enter/{face.gate.invite(target)}"
 
-    async def offer(self, invitation: str) -> str:
+    async def open_join_form(self, invitation: str) -> str:
         """Return such an address for the form that joins. Addresses are logged, so it lacks the secret."""
         key = self._env.random_bytes(8).hex()
-        (await self.start()).offers[key] = invitation[:MAX_READ]
+        (await self.start()).opened_invitations[key] = invitation[:MAX_READ]
         return await self.open(f"/join?offer={key}")
 
     async def was_opened(self) -> bool:
         """Tell whether browsers may have a bookmark that lets them in."""
         return await self._env.store.read(WEB_SECRET.get) is not None
 
-    async def site(self) -> str:
+    async def base_address(self) -> str:
         """Start the server, and return its base address. It also serves feeds to other programs."""
         return f"http://{HOST}:{(await self.start()).port}"
 
     async def start(self) -> Face:
         """Start the server, unless it runs already."""
-        async with self._turn:
-            return self._face or await self._started()
+        async with self._lock:
+            return self._face or await self._start_server()
 
-    async def _started(self) -> Face:
+    async def _start_server(self) -> Face:
         secret = await self._env.store.read(WEB_SECRET.get)
         if secret is None or len(secret) != SECRET_BYTES:
-            new = self._env.random_bytes(SECRET_BYTES)
-            await self._env.store.write(lambda db: WEB_SECRET.put(db, new))
-            secret = new
+            new_secret = self._env.random_bytes(SECRET_BYTES)
+            await self._env.store.write(lambda db: WEB_SECRET.put(db, new_secret))
+            secret = new_secret
         # Templates and their libraries take memory, and most daemons serve no browser.
         from pknd.faces.web.face import Face
-        from pknd.faces.web.server import application
+        from pknd.faces.web.server import build_application
         from pknd.faces.web.settings.next_home import NEXT_HOME, NextHome
 
         gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
@@ -90,42 +90,42 @@ class WebInterface:
             changes=self._env.store.changes,
             home=self._env.home,
         )
-        await asyncio.to_thread(face.prepare)
-        known = await self._env.store.read(WEB_PORT.get)
-        app = application(face, self._acts)
+        await asyncio.to_thread(face.preload)
+        last_port = await self._env.store.read(WEB_PORT.get)
+        app = build_application(face, self._mutations)
         app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
-        runner, face.port = await listen(app, HOST, self._ports(known))
+        runner, face.port = await listen(app, HOST, self._candidate_ports(last_port))
         self._runner, self._face = runner, face
-        if not known and self._config.config.web_port in (None, ANY_PORT):
+        if not last_port and self._config.config.web_port in (None, ANY_PORT):
             await self._env.store.write(partial(WEB_PORT.put, value=face.port))
         log.event("web.listening", address=f"{HOST}:{face.port}")
         return face
 
-    def _ports(self, known: int | None) -> tuple[int, ...]:
-        """List the ports to try. `known` is the one in the user's bookmarks, and 0 is any free one."""
-        wanted = self._config.config.web_port
-        if wanted is None:
-            return known or PAGE_PORT, 0
-        if wanted == ANY_PORT:
-            return known or 0, 0
-        return (int(wanted),)
+    def _candidate_ports(self, last_port: int | None) -> tuple[int, ...]:
+        """List the ports to try. `last_port` is the one in the user's bookmarks, and 0 is any free one."""
+        configured_port = self._config.config.web_port
+        if configured_port is None:
+            return last_port or PAGE_PORT, 0
+        if configured_port == ANY_PORT:
+            return last_port or 0, 0
+        return (int(configured_port),)
 
     async def stop(self) -> None:
         """Stop the server. Admitted browsers stay admitted."""
         await self.phones.stop()
-        async with self._turn:
+        async with self._lock:
             runner, face = self._runner, self._face
             self._runner = self._face = None
             if runner is not None and face is not None:
-                await self._acts.close()
+                await self._mutations.close()
                 await runner.cleanup()
                 await face.renderer.close()
-                await asyncio.to_thread(face.pending.close)
+                await asyncio.to_thread(face.pending_files.close)
 
-    async def shut(self) -> None:
+    async def stop_and_sign_out(self) -> None:
         """Stop the server, and forget every browser."""
-        await self.phones.forget_all()
+        await self.phones.unpair_all()
         await self.stop()
         await self._env.store.write(WEB_SECRET.remove)
         if await self._env.store.read(served_feeds):
@@ -136,4 +136,4 @@ class WebInterface:
         face = await self.start()
         from pknd.faces.web.phone.server import phone_application
 
-        return phone_application(face, self._acts)
+        return phone_application(face, self._mutations)

@@ -10,10 +10,10 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
-from pknd.faces.control.replies import CLOSE_SECONDS
+from pknd.faces.control.replies import SHUTDOWN_SECONDS
 from pknd.network.channel.ports import PORT_TAKEN_ERRNOS
 
-_ADDRESS_BYTES = 256 * 1024
+_MAX_ADDRESS_BYTES = 256 * 1024
 """Room for the longest query in any script, also as a referrer. The search itself refuses a longer one."""
 
 
@@ -29,14 +29,14 @@ async def listen(
         app,
         access_log=None,
         handler_cancellation=True,
-        shutdown_timeout=CLOSE_SECONDS,
-        max_line_size=_ADDRESS_BYTES,
-        max_field_size=_ADDRESS_BYTES,
+        shutdown_timeout=SHUTDOWN_SECONDS,
+        max_line_size=_MAX_ADDRESS_BYTES,
+        max_field_size=_MAX_ADDRESS_BYTES,
     )
     await runner.setup()
     try:
         for port in ports:
-            if await _started(web.TCPSite(runner, host, port, ssl_context=tls)):
+            if await _try_to_start(web.TCPSite(runner, host, port, ssl_context=tls)):
                 return runner, int(runner.addresses[0][1])
         raise DomainError(ErrorCode.CONFLICT, f"another program uses port {ports[0]}")
     except BaseException:
@@ -44,7 +44,7 @@ async def listen(
         raise
 
 
-async def _started(site: web.TCPSite) -> bool:
+async def _try_to_start(site: web.TCPSite) -> bool:
     try:
         await site.start()
     except OSError as error:

@@ -12,16 +12,25 @@ from pkn_protocol.control.errors import http_status
 from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.faces.control.acts import Acts
-from pknd.faces.control.opening import opening_results
-from pknd.faces.control.replies import explained
-from pknd.faces.web import arriving, static_files
+from pknd.faces.control.mutations import Mutations
+from pknd.faces.control.remote_results import remote_results_middleware
+from pknd.faces.control.replies import explain_error
+from pknd.faces.web import cross_site, static_files
 from pknd.faces.web.common import sidebar
-from pknd.faces.web.editors import copies, drafts, editing, margin, preview, suggestions, together, writing
-from pknd.faces.web.face import COOKIE, FACE, Face, browser_port, cookie_name, go_to, own_address
+from pknd.faces.web.editors import (
+    copies,
+    drafts,
+    editing,
+    live_editing,
+    margin,
+    preview,
+    suggestions,
+    writing,
+)
+from pknd.faces.web.face import COOKIE, FACE, Face, browser_port, cookie_name, local_address, redirect_to
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.imports import importing, sources
-from pknd.faces.web.imports.uploads import keep_uploads
+from pknd.faces.web.imports.uploads import uploads_lifespan
 from pknd.faces.web.news import feeds, home, inbox, notifications, watching
 from pknd.faces.web.pages import (
     linked_texts,
@@ -38,19 +47,19 @@ from pknd.faces.web.pages import (
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.questions import asking, enclosures, listing, model_offer
 from pknd.faces.web.search import searching, typing_help
-from pknd.faces.web.sent_forms import SentForms
+from pknd.faces.web.sent_forms import FormDeduplicator
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
-_FORM_BYTES = MAX_COPIED_BYTES
-_OPEN = ("/static/", "/enter/", "/feeds/")
+_MAX_FORM_BYTES = MAX_COPIED_BYTES
+_COOKIELESS_PATHS = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
-_OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
+_PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
 """A reverse proxy belongs before the port for phones. Here it gets feeds alone."""
 
-_POLICY = "; ".join(
+_CONTENT_POLICY = "; ".join(
     (
         "default-src 'none'",
         "script-src 'self'",
@@ -63,8 +72,8 @@ _POLICY = "; ".join(
         "base-uri 'none'",
     )
 )
-_HEADERS = {
-    "Content-Security-Policy": _POLICY,
+_SECURITY_HEADERS = {
+    "Content-Security-Policy": _CONTENT_POLICY,
     "X-Content-Type-Options": "nosniff",
     # With "no-referrer" browsers would hide the origin of the own forms too.
     "Referrer-Policy": "same-origin",
@@ -76,15 +85,15 @@ _HEADERS = {
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-def application(face: Face, acts: Acts) -> web.Application:
-    """Make the application with all views. `acts` completes each change, even if the browser leaves."""
-    made = assembled(face, acts, _guarded, all_routes())
-    made.cleanup_ctx.append(keep_uploads)
-    return made
+def build_application(face: Face, mutations: Mutations) -> web.Application:
+    """Make the application with all views. `mutations` completes each change, even if the browser leaves."""
+    app = build_guarded_app(face, mutations, _guard_request, all_routes())
+    app.cleanup_ctx.append(uploads_lifespan)
+    return app
 
 
 def all_routes() -> list[web.RouteDef]:
-    faces = (
+    view_modules = (
         home,
         welcome,
         inbox,
@@ -96,11 +105,11 @@ def all_routes() -> list[web.RouteDef]:
         searching,
         reading,
         linked_texts,
-        arriving,
+        cross_site,
         writing,
         editing,
         drafts,
-        together,
+        live_editing,
         suggestions,
         preview,
         remarks,
@@ -132,48 +141,53 @@ def all_routes() -> list[web.RouteDef]:
         sources,
         trash,
     )
-    return [web.get("/enter/{token}", _enter), *(route for part in faces for route in part.routes())]
+    return [
+        web.get("/enter/{token}", _admit_browser),
+        *(route for module in view_modules for route in module.routes()),
+    ]
 
 
-def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteDef]) -> web.Application:
+def build_guarded_app(
+    face: Face, mutations: Mutations, guard: Middleware, routes: list[web.RouteDef]
+) -> web.Application:
     """Put routes and the static files behind a guard."""
     middlewares = [
         guard,
-        sidebar.with_sidebar,
+        sidebar.insert_sidebar,
         _errors_as_views,
-        inbox.counted,
-        SentForms(face, acts).once,
-        opening_results(face.finding.copies),
+        inbox.add_unread_count,
+        FormDeduplicator(face, mutations).middleware,
+        remote_results_middleware(face.finding.copies),
     ]
-    made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
-    made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MAX_BROWSERS)
-    made.cleanup_ctx.append(folders.keep_runs)
-    made.on_response_prepare.append(_with_headers)
-    made.router.add_get("/static/{name:.+}", static_files.send)
+    app = web.Application(middlewares=middlewares, client_max_size=_MAX_FORM_BYTES)
+    app[FACE], app[sidebar.OPEN_FOLDERS] = face, LRUCache(sidebar.MAX_BROWSERS)
+    app.cleanup_ctx.append(folders.bulk_run_context)
+    app.on_response_prepare.append(_add_security_headers)
+    app.router.add_get("/static/{name:.+}", static_files.send_file)
     for route in routes:
         # What changes something is finished, even if the browser goes away.
-        handler = route.handler if route.method == "GET" else acts.whole(route.handler)
-        made.router.add_route(route.method, route.path, handler)
-    return made
+        handler = route.handler if route.method == "GET" else mutations.shield(route.handler)
+        app.router.add_route(route.method, route.path, handler)
+    return app
 
 
-async def _with_headers(request: web.Request, response: web.StreamResponse) -> None:
-    for name, value in _HEADERS.items():
+async def _add_security_headers(request: web.Request, response: web.StreamResponse) -> None:
+    for name, value in _SECURITY_HEADERS.items():
         response.headers.setdefault(name, value)
 
 
-async def _enter(request: web.Request) -> web.StreamResponse:
+async def _admit_browser(request: web.Request) -> web.StreamResponse:
     """Let a browser in that brings an invitation."""
     face, port = request.app[FACE], browser_port(request)
-    admitted = face.gate.enter(request.match_info["token"])
-    if admitted is None:
-        return face.stranger(request)
-    cookie, target = admitted
-    if face.gate.knows(held := request.cookies.get(cookie_name(port), "")):
+    admission = face.gate.redeem_invitation(request.match_info["token"])
+    if admission is None:
+        return face.render_not_admitted(request)
+    cookie, target = admission
+    if face.gate.is_valid_cookie(existing_cookie := request.cookies.get(cookie_name(port), "")):
         # The forms of the browser's open tabs are bound to it.
-        cookie = held
-    target = own_address(target) or "/"
-    response = go_to(target)
+        cookie = existing_cookie
+    target = local_address(target) or "/"
+    response = redirect_to(target)
     if request.headers.get("Sec-Fetch-Site") in ("same-site", "cross-site"):
         # A redirect would still count as the other site's request, such as the icon's waiting page.
         response = web.Response(headers={"Refresh": f"0; url={target}"}, content_type="text/html")
@@ -184,7 +198,7 @@ async def _enter(request: web.Request) -> web.StreamResponse:
 
 
 @web.middleware
-async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests that do not come from the web interface itself.
 
     The host's name is checked, since a site of the web can point its own name to this machine. Other programs
@@ -192,30 +206,34 @@ async def _guarded(request: web.Request, handler: Handler) -> web.StreamResponse
     """
     face = request.app[FACE]
     port = browser_port(request)
-    own = {f"{host}:{port}" for host in (HOST, "localhost")}
-    if request.host not in own:
-        return refused(request, "host")
-    if any(name in request.headers for name in _OF_PROXIES) and not request.path.startswith("/feeds/"):
-        return refused(request, "proxy")
+    own_hosts = {f"{host}:{port}" for host in (HOST, "localhost")}
+    if request.host not in own_hosts:
+        return refuse_request(request, "host")
+    if any(name in request.headers for name in _PROXY_HEADERS) and not request.path.startswith("/feeds/"):
+        return refuse_request(request, "proxy")
     origin = request.headers.get("Origin")
-    if origin is not None and origin not in {f"http://{host}" for host in own}:
-        return refused(request, "origin")
-    is_open = request.path.startswith(_OPEN)
-    if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not is_open:
-        return arriving.arrival(request) if arriving.is_arrival(request) else refused(request, "site")
-    if is_open:
+    if origin is not None and origin not in {f"http://{host}" for host in own_hosts}:
+        return refuse_request(request, "origin")
+    needs_no_cookie = request.path.startswith(_COOKIELESS_PATHS)
+    if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not needs_no_cookie:
+        return (
+            cross_site.render_interstitial(request)
+            if cross_site.is_link_navigation(request)
+            else refuse_request(request, "site")
+        )
+    if needs_no_cookie:
         return await handler(request)
     cookie = request.cookies.get(cookie_name(port), "")
-    if not face.gate.knows(cookie):
-        return arriving.unknown_browser(request)
+    if not face.gate.is_valid_cookie(cookie):
+        return cross_site.answer_unknown_browser(request)
     request[COOKIE] = cookie
     return await handler(request)
 
 
-def refused(request: web.Request, why: str) -> web.Response:
+def refuse_request(request: web.Request, reason: str) -> web.Response:
     # The route instead of the path, which may hold a code that is still good.
     route = request.match_info.route.resource
-    log.event("web.refused", LogLevel.WARNING, reason=why, path="" if route is None else route.canonical)
+    log.event("web.refused", LogLevel.WARNING, reason=reason, path="" if route is None else route.canonical)
     return web.Response(status=403, text="This page belongs to pkn on this computer.\n")
 
 
@@ -225,13 +243,15 @@ async def _errors_as_views(request: web.Request, handler: Handler) -> web.Stream
     try:
         return await handler(request)
     except web.HTTPNotFound:
-        return request.app[FACE].trouble(request, 404, "There is no such page.")
+        return request.app[FACE].render_error(request, 404, "There is no such page.")
     except web.HTTPRequestEntityTooLarge:
-        return request.app[FACE].trouble(request, 413, "That is too much for one form.")
+        return request.app[FACE].render_error(request, 413, "That is too much for one form.")
     except web.HTTPException:
         raise
     except Exception as error:
         if request.transport is None or request.transport.is_closing():
             raise ConnectionResetError("the browser went away") from None
-        told = explained(error, request)
-        return request.app[FACE].trouble(request, http_status(told.code), told.message, told.hint)
+        error_body = explain_error(error, request)
+        return request.app[FACE].render_error(
+            request, http_status(error_body.code), error_body.message, error_body.hint
+        )

@@ -11,24 +11,24 @@ from aiohttp import web
 from pknd.formats.html.sanitizer import read_text_style_sheet
 
 _FOLDER = Path(__file__).with_name("static")
-_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
-_FOR_EVER = "max-age=31536000, immutable"
+_MEDIA_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
+_CACHE_FOR_EVER = "max-age=31536000, immutable"
 
 
 @cache
-def _files() -> dict[str, bytes]:
+def _load_files() -> dict[str, bytes]:
     """Read all files once, so that an upgrade changes nothing under a running daemon."""
-    paths = sorted(path for path in _FOLDER.rglob("*") if path.suffix in _TYPES)
+    paths = sorted(path for path in _FOLDER.rglob("*") if path.suffix in _MEDIA_TYPES)
     files = {path.relative_to(_FOLDER).as_posix(): path.read_bytes() for path in paths}
     # One style sheet, so that a view waits for one request.
-    sheets = [files.pop(name) for name in list(files) if name.startswith("styles/")]
-    return files | {"style.css": b"".join(sheets) + read_text_style_sheet()}
+    style_sheets = [files.pop(name) for name in list(files) if name.startswith("styles/")]
+    return files | {"style.css": b"".join(style_sheets) + read_text_style_sheet()}
 
 
 @cache
 def version() -> str:
     """Digest all files. The first call blocks."""
-    return "v-" + blake2b(b"\0".join(_files().values()), digest_size=6).hexdigest()
+    return "v-" + blake2b(b"\0".join(_load_files().values()), digest_size=6).hexdigest()
 
 
 def address(name: str) -> str:
@@ -36,13 +36,18 @@ def address(name: str) -> str:
     return f"/static/{version()}/{name}"
 
 
-async def send(request: web.Request) -> web.StreamResponse:
+async def send_file(request: web.Request) -> web.StreamResponse:
     """Send a file. A tab from before an upgrade names another version, and must not keep the answer."""
     name = request.match_info["name"]
-    folder, _, below = name.partition("/")
-    if (body := _files().get(below if folder.startswith("v-") else name)) is None:
+    folder, _, inner_name = name.partition("/")
+    if (body := _load_files().get(inner_name if folder.startswith("v-") else name)) is None:
         raise web.HTTPNotFound
-    headers = {"ETag": f'"{version()}"', "Cache-Control": _FOR_EVER if folder == version() else "no-cache"}
+    headers = {
+        "ETag": f'"{version()}"',
+        "Cache-Control": _CACHE_FOR_EVER if folder == version() else "no-cache",
+    }
     if request.headers.get("If-None-Match") == headers["ETag"]:
         return web.Response(status=304, headers=headers)
-    return web.Response(body=body, headers=headers, content_type=_TYPES[Path(name).suffix], charset="utf-8")
+    return web.Response(
+        body=body, headers=headers, content_type=_MEDIA_TYPES[Path(name).suffix], charset="utf-8"
+    )

@@ -21,7 +21,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent, QueryUpdate
-from pknd.faces.control.server import serving
+from pknd.faces.control.server import serve_control_api
 from pknd.faces.services import Services
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.home import Home, open_home
@@ -243,7 +243,7 @@ def services(script: Script, home: Home) -> Services:
 async def server(home: Home, script: Script, services: Services) -> AsyncIterator[Server]:
     log.configure(LogLevel.INFO)
     async with (
-        serving(home, services) as path,
+        serve_control_api(home, services) as path,
         aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path))) as client,
     ):
         yield Server(home, script, client)

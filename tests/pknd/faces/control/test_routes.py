@@ -19,7 +19,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.faces.control.requests import BODY_BYTES, TEXT_BODY_BYTES
+from pknd.faces.control.requests import MAX_BODY_BYTES, MAX_TEXT_BODY_BYTES
 from tests.pknd.faces.control.conftest import Server
 from tests.support.inside import DEADLINE_SECONDS
 
@@ -103,7 +103,9 @@ async def test_a_mistyped_key_is_named(server: Server) -> None:
     assert "'titel'" in answer["error"]["message"]
 
 
-@pytest.mark.parametrize(("path", "most"), [("/v1/items", TEXT_BODY_BYTES), ("/v1/query", BODY_BYTES)])
+@pytest.mark.parametrize(
+    ("path", "most"), [("/v1/items", MAX_TEXT_BODY_BYTES), ("/v1/query", MAX_BODY_BYTES)]
+)
 async def test_an_oversized_body_is_refused_and_the_server_goes_on(
     server: Server, path: str, most: int
 ) -> None:

@@ -22,7 +22,7 @@ from pkn_protocol.control.socket_rules import (
     check_peer,
     socket_path,
 )
-from pknd.faces.control.server import SocketUnusable, bind, serving
+from pknd.faces.control.server import SocketUnusable, bind_socket, serve_control_api
 from pknd.faces.services import Services
 from pknd.storage.home import Home, open_home
 from tests.pknd.faces.control.conftest import Script, Server
@@ -77,7 +77,7 @@ def open_the_way(path: Path) -> None:
 
 
 def test_socket_and_folder_are_private_from_the_first_moment(home: Home) -> None:
-    with bind(home.socket).socket:
+    with bind_socket(home.socket).socket:
         assert stat.S_IMODE(home.socket.lstat().st_mode) == 0o600
         assert stat.S_IMODE(home.socket.parent.stat().st_mode) == 0o700
 
@@ -140,11 +140,11 @@ def test_a_folder_that_others_could_use_is_refused(mode: int, owner: int, is_lin
 
 
 async def test_the_socket_of_a_dead_daemon_is_replaced(home: Home, services: Services) -> None:
-    with bind(home.socket).socket:
+    with bind_socket(home.socket).socket:
         pass
     assert home.socket.exists()
     async with (
-        serving(home, services) as path,
+        serve_control_api(home, services) as path,
         aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path))) as client,
         client.get("http://pkn/v1/status") as answer,
     ):
@@ -156,7 +156,7 @@ def test_a_file_in_the_sockets_place_is_not_deleted(home: Home) -> None:
     home.socket.parent.mkdir(0o700, exist_ok=True)
     home.socket.write_text("mine")
     with pytest.raises(SocketUnusable):
-        bind(home.socket)
+        bind_socket(home.socket)
     assert home.socket.read_text() == "mine"
     home.socket.unlink()
 
@@ -166,7 +166,7 @@ async def test_a_home_with_a_long_path_has_its_socket_in_a_private_folder(
 ) -> None:
     home = open_home(tmp_path / ("x" * SOCKET_PATH_BYTES))
     async with (
-        serving(home, services) as path,
+        serve_control_api(home, services) as path,
         aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path))) as client,
         client.get("http://pkn/v1/status") as answer,
     ):
@@ -196,7 +196,7 @@ async def test_streams_do_not_hold_up_the_end(
 ) -> None:
     script.held = asyncio.Event()
     async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(home.socket))) as client:
-        async with serving(home, services):
+        async with serve_control_api(home, services):
             following = await client.get("http://pkn/v1/log?lines=0&follow=1")
             asking = await client.post("http://pkn/v1/query", json={"query": "x"})
             await asyncio.wait_for(script.begun.wait(), DEADLINE_SECONDS)

@@ -23,7 +23,7 @@ __all__ = ["desktop"]
 @pytest.fixture(autouse=True)
 def _short_pauses(monkeypatch):
     # A skipped clock would not wait for another process.
-    for name in ("QUIET_SECONDS", "PAUSE_SECONDS", "LOOK_SECONDS"):
+    for name in ("QUIET_SECONDS", "MIN_GAP_SECONDS", "POLL_SECONDS"):
         monkeypatch.setattr(service, name, 0.05)
 
 
@@ -57,7 +57,7 @@ async def test_a_late_restarted_or_hanging_service_stops_nothing(tmp_path, deskt
         for text in ("@Ben before the login", "@Ben after a logout"):
             desktop.stop()
             await anna.daemon.library.remarks.comment(item, CommentRequest(text))
-            assert not await ben.daemon.faces.notifications.reaches_system()
+            assert not await ben.daemon.faces.notifications.can_notify_system()
             desktop.start()
             await until("the notification", desktop.count)
             assert desktop.shown() == [("Anna mentioned you in Plan", text)]
@@ -68,7 +68,7 @@ async def test_a_late_restarted_or_hanging_service_stops_nothing(tmp_path, deskt
                 await until("the browser to stand in", lambda: bool(in_browser))
         finally:
             desktop.service.send_signal(signal.SIGCONT)
-        assert await ben.daemon.faces.notifications.reaches_system()
+        assert await ben.daemon.faces.notifications.can_notify_system()
         assert len(desktop.shown()) == 1
 
 

@@ -13,7 +13,7 @@ from pkn_protocol.control.remarks import CommentRequest, ShareRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.faces.notifications import service
-from pknd.faces.notifications.service import LOOK_SECONDS, PAUSE_SECONDS
+from pknd.faces.notifications.service import MIN_GAP_SECONDS, POLL_SECONDS
 from tests.support.audience_changes import change_audience
 from tests.support.machines import meet
 from tests.support.notifications import listening_tab
@@ -22,7 +22,7 @@ from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
 
 QUIET_SECONDS = 10
-SOON = PAUSE_SECONDS + 3 * QUIET_SECONDS
+SOON = MIN_GAP_SECONDS + 3 * QUIET_SECONDS
 
 
 @pytest.fixture(autouse=True)
@@ -115,7 +115,7 @@ async def test_dates_remind_once_across_sleep_and_restarts(tmp_path):
 
         async def wake(days, hour):
             ben.offset += int((due + timedelta(days=days)).replace(hour=hour).timestamp() * 1000) - ben.now()
-            return [title for title, _ in await taken(shown, LOOK_SECONDS + 2 * SOON)]
+            return [title for title, _ in await taken(shown, POLL_SECONDS + 2 * SOON)]
 
         await ben.stop()
         items = [await page(anna, f"# {title}") for title in ("Safety", "Signed")]

@@ -7,21 +7,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.text.conflicts import find_two_way_conflicts, resolve_conflicts, split_lines
-from pknd.faces.web.pages.differences import places
+from pknd.faces.web.pages.differences import parse_diff_blocks
 
 LINES = st.lists(st.sampled_from(["", "one", "two words", "- a", "+ b", "@@ x", "-- c"]), max_size=8)
 
 
 def text_after(diff: str) -> str:
     return "\n".join(
-        "".join(piece.same + piece.now for piece in place.pieces) for place in places(diff) if place.changed
+        "".join(piece.unchanged + piece.added for piece in place.pieces)
+        for place in parse_diff_blocks(diff)
+        if place.changed
     )
 
 
 def test_changed_words_are_told_from_those_that_stayed() -> None:
     diff = "--- a\n+++ b\n@@ -1 +1 @@\n-a fan at the near end\n+a fan at the far end\n"
-    [place] = places(diff)
-    assert [(piece.was, piece.now) for piece in place.pieces if not piece.same] == [("near", "far")]
+    [place] = parse_diff_blocks(diff)
+    assert [(piece.removed, piece.added) for piece in place.pieces if not piece.unchanged] == [
+        ("near", "far")
+    ]
 
 
 @given(LINES, LINES)

@@ -20,7 +20,7 @@ def gate(secret: bytes = b"s" * SECRET_BYTES, clock: Clock | None = None) -> Gat
 
 
 def entered(page: Gate) -> str:
-    cookie, _ = page.enter(page.invite()) or (None, "")
+    cookie, _ = page.redeem_invitation(page.invite()) or (None, "")
     assert cookie is not None
     return cookie
 
@@ -28,10 +28,10 @@ def entered(page: Gate) -> str:
 def test_an_invitation_opens_once() -> None:
     page = gate()
     token = page.invite()
-    cookie, _ = page.enter(token) or (None, "")
+    cookie, _ = page.redeem_invitation(token) or (None, "")
     assert cookie is not None
-    assert page.knows(cookie)
-    assert page.enter(token) is None
+    assert page.is_valid_cookie(cookie)
+    assert page.redeem_invitation(token) is None
 
 
 def test_an_invitation_ends() -> None:
@@ -39,14 +39,14 @@ def test_an_invitation_ends() -> None:
     page = gate(clock=clock)
     token = page.invite()
     clock.seconds = INVITATION_SECONDS + 1
-    assert page.enter(token) is None
+    assert page.redeem_invitation(token) is None
 
 
 def test_a_browser_stays_known_after_a_restart_until_the_secret_changes() -> None:
     page = gate()
     cookie = entered(page)
-    assert gate().knows(cookie)
-    assert not gate(b"t" * SECRET_BYTES).knows(cookie)
+    assert gate().is_valid_cookie(cookie)
+    assert not gate(b"t" * SECRET_BYTES).is_valid_cookie(cookie)
 
 
 def test_made_up_cookies_and_tokens_are_refused() -> None:
@@ -54,8 +54,8 @@ def test_made_up_cookies_and_tokens_are_refused() -> None:
     cookie = entered(page)
     name, _, signature = cookie.partition(".")
     for made_up in ("", ".", name, f"{name}.", f"x{cookie}", f"{name}.{signature[:-1]}", "ä.ö"):
-        assert not page.knows(made_up)
-    assert page.enter("") is None
+        assert not page.is_valid_cookie(made_up)
+    assert page.redeem_invitation("") is None
 
 
 def test_each_browser_has_form_tokens_of_its_own() -> None:

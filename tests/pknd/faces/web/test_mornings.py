@@ -12,7 +12,7 @@ from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pknd.faces.web.pages import formatted
-from pknd.faces.web.pages.linked_texts import markup_of
+from pknd.faces.web.pages.linked_texts import render_raw_html
 from pknd.library.reading import renderings
 from pknd.library.reading.renderings import Rendering
 from tests.support.disk import files_with
@@ -41,7 +41,7 @@ async def test_a_stored_page_follows_names_upgrades_erasures_and_rights(tmp_path
             await settle()
             clear_text_caches()
             async with browser_of(ben.daemon) as reader:
-                with patch.object(formatted, "markup_of", wraps=markup_of) as render:
+                with patch.object(formatted, "render_raw_html", wraps=render_raw_html) as render:
                     _, view = await reader.get(f"/items/{item}")
             assert render.called == is_rendered
             return view.partition('<div class="prose"')[2].partition("</article>")[0].partition("<form")[0]

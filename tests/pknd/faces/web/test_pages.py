@@ -150,7 +150,7 @@ async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, b
     again = await anna.daemon.faces.browser.open()
     assert again.startswith(browser.address)
     assert (await browser.get("/"))[0] == 200
-    await anna.daemon.faces.browser.shut()
+    await anna.daemon.faces.browser.stop_and_sign_out()
     await anna.daemon.faces.browser.open()
     assert (await browser.get("/"))[0] == 403
 

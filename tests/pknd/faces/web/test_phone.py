@@ -24,8 +24,8 @@ from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.phone.access import PHONE_PORT
-from pknd.faces.web.phone.allowed import ALLOWED
-from pknd.faces.web.phone.certificate import keep_certificate
+from pknd.faces.web.phone.allowed import ALLOWED_ROUTES
+from pknd.faces.web.phone.certificate import ensure_certificate
 from pknd.faces.web.server import all_routes
 from pknd.storage.config.settings import parse_value
 from tests.support.inside import Inside
@@ -73,13 +73,13 @@ async def posted(phone, path, **headers):
 @pytest.mark.slow
 async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna):
     routes = {(one.method, one.path) for one in all_routes()}
-    assert routes >= ALLOWED and not [path for _, path in ALLOWED if path.startswith(FORBIDDEN)]
+    assert routes >= ALLOWED_ROUTES and not [path for _, path in ALLOWED_ROUTES if path.startswith(FORBIDDEN)]
     async with phone_of(anna) as phone, phone_of(anna, pairs=False) as stranger:
         for method, route in routes:
             path = re.sub(r"\{\w+(?::(\w+))?[^/]*\}", lambda part: part[1] or "1", route)
             status, page = await (stranger.get(path) if method != "POST" else posted(stranger, path))
             assert status == 403 and UNPAIRED in page and "Anna" not in page, route
-            if (method, route) not in ALLOWED:
+            if (method, route) not in ALLOWED_ROUTES:
                 status, page = await (phone.get(path) if method != "POST" else phone.send(path))
                 assert status == 403 and CLOSED in page, route
         await anna.daemon.social.circles.create("aero", CircleRequest())
@@ -120,7 +120,7 @@ async def test_a_wording_is_chosen_with_one_tap(anna):
 
 async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_path):
     bruno, invitations = Inside("Bruno", tmp_path), anna.daemon.network.invitations
-    forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED if method == "POST"]
+    forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED_ROUTES if method == "POST"]
     async with bruno.running(), phone_of(anna) as phone:
         assert "/folders" not in (await phone.get("/"))[1]
         await anna.daemon.social.circles.create("aero", CircleRequest())
@@ -184,7 +184,7 @@ async def test_removal_ends_streams_and_the_last_one_closes_the_port(anna, brows
             with pytest.raises(aiohttp.ClientError):
                 await asyncio.wait_for(stream.read(), 30)
         assert [(await one.get("/"))[0] for one in (lost, other)] == [403, 200]
-        await anna.daemon.faces.browser.shut()
+        await anna.daemon.faces.browser.stop_and_sign_out()
         with pytest.raises(aiohttp.ClientConnectionError):
             await other.get("/")
         await anna.daemon.faces.browser.phones.pair()
@@ -250,10 +250,10 @@ def test_an_outer_address_is_a_host_with_tls(address):
 def test_the_certificate_suits_phones_and_changes_only_when_it_must(tmp_path):
     path, now = tmp_path / "phones.pem", 20_000 * DAY
     path.write_text("damaged")
-    home = keep_certificate(path, ["10.0.0.2"], now)
-    both = keep_certificate(path, ["laptop.local"], now)
-    assert home != both == keep_certificate(path, ["10.0.0.2"], now + 700 * DAY)
-    assert keep_certificate(path, ["10.0.0.2"], now + 790 * DAY) != both
+    home = ensure_certificate(path, ["10.0.0.2"], now)
+    both = ensure_certificate(path, ["laptop.local"], now)
+    assert home != both == ensure_certificate(path, ["10.0.0.2"], now + 700 * DAY)
+    assert ensure_certificate(path, ["10.0.0.2"], now + 790 * DAY) != both
     made = x509.load_pem_x509_certificate(path.read_bytes())
     assert made.not_valid_after_utc - made.not_valid_before_utc <= timedelta(days=825)
     assert made.signature_algorithm_oid == x509.SignatureAlgorithmOID.ECDSA_WITH_SHA256

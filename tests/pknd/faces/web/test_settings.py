@@ -39,7 +39,7 @@ async def test_a_page_once_opened_is_there_after_a_restart(tmp_path: Path) -> No
             await daemon.faces.start()
             async with session.get(bookmark) as answer:
                 assert answer.status == 200
-            await daemon.faces.browser.shut()
+            await daemon.faces.browser.stop_and_sign_out()
             assert not await daemon.faces.browser.was_opened()
 
 

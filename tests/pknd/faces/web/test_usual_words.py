@@ -10,8 +10,8 @@ import pytest
 from jinja2 import Environment, nodes
 
 from pknd.faces import web
-from pknd.faces.web.common.advice import WAYS
-from pknd.faces.web.common.words import sentence
+from pknd.faces.web.common.advice import STEP_LINKS
+from pknd.faces.web.common.words import as_sentence
 
 JARGON = re.compile(
     r"\b(sealed|horizon|distance|cuttings?|claimed|retract\w*|petname|circles?|items?|daemons?"
@@ -43,7 +43,7 @@ def words_of(source: str) -> Iterator[str]:
 @pytest.mark.slow
 def test_no_template_has_jargon() -> None:
     texts = [(one.name, text) for one in TEMPLATES for text in words_of(one.read_text("utf-8"))]
-    texts += [(step, way.words) for step, way in WAYS.items()]
+    texts += [(step, way.label) for step, way in STEP_LINKS.items()]
     assert [(name, found[0]) for name, text in texts for found in JARGON.finditer(text)] == []
 
 
@@ -54,7 +54,7 @@ def in_sight(template: Path) -> str:
 @pytest.mark.slow
 def test_technical_words_stand_behind_details() -> None:
     texts = [(one.name, text) for one in TEMPLATES for text in words_of(in_sight(one))]
-    texts += [(step, way.words) for step, way in WAYS.items()]
+    texts += [(step, way.label) for step, way in STEP_LINKS.items()]
     assert [(name, found[0]) for name, text in texts for found in TECHNICAL.finditer(text)] == []
 
 
@@ -71,7 +71,7 @@ def test_commands_are_named_only_where_the_page_has_no_way() -> None:
     ],
 )
 def test_a_message_keeps_its_words(message: str, shown: str) -> None:
-    assert sentence(message) == shown
+    assert as_sentence(message) == shown
 
 
 def test_scripts_say_computer_too() -> None:

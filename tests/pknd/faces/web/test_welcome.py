@@ -85,7 +85,9 @@ async def test_a_founder_mails_a_file_and_only_the_click_joins(tmp_path):
         _, file = await hers.send("/invitations/1/file")
 
         async def opened(text: str) -> str:
-            return (await his.get((await new.daemon.faces.browser.offer(text)).removeprefix(his.address)))[1]
+            return (
+                await his.get((await new.daemon.faces.browser.open_join_form(text)).removeprefix(his.address))
+            )[1]
 
         assert "The end of the invitation is missing" in await opened(file[:-9])
         form = part_of(await opened(file), "main")

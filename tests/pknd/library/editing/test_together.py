@@ -151,8 +151,10 @@ async def test_a_client_that_names_one_base_can_change_all_that_it_read(tmp_path
         page = await items.publish(PublishRequest(text="- tea\n"))
         for entry in ("milk", "jam"):
             await items.edit(page.id, EditRequest(text=f"- tea\n- {entry}\n", base=page.id))
-        bases.note(read := await seen(ann, page.id))
-        await items.edit(read.id, bases.completed(EditRequest(text="- tea\n- cream\n- jam\n", base=read.id)))
+        bases.remember(read := await seen(ann, page.id))
+        await items.edit(
+            read.id, bases.fill_in_shown(EditRequest(text="- tea\n- cream\n- jam\n", base=read.id))
+        )
         assert (await seen(ann, page.id)).text == "- tea\n- cream\n- jam\n"
 
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from markupsafe import Markup
 
 from pkn_protocol.records.ids import AuthorId, did_key
-from pknd.faces.web.common.mentions import with_mentions
+from pknd.faces.web.common.mentions import link_mentions
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.links.mentions import MentionAudience, mention_warnings, mentioned_readers, without_petnames
 from pknd.social.trust.view import PeopleView
@@ -60,7 +60,7 @@ def test_a_reader_goes_before_a_namesake() -> None:
 def test_only_prose_becomes_a_link() -> None:
     kept = '<code>@Anna</code><a href="/">@Anna</a><img alt="> @Anna"> me@Anna @Annabel '
     found = mentions_in(VIEW, "@Anna @Seán O'Neil @Kim", [ANNA, SEAN], None)
-    page = with_mentions(Markup(kept) + "@Seán O'Neil @Kim", found)
+    page = link_mentions(Markup(kept) + "@Seán O'Neil @Kim", found)
     assert page == f'{kept}<a class="mention" href="/people/{did_key(SEAN)}">@Seán O&#39;Neil</a> @Kim'
 
 

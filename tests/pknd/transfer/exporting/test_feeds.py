@@ -144,7 +144,7 @@ async def test_a_served_feed_is_read_by_its_secret_address_alone(tmp_path: Path)
             async with reader.get(address, headers=headers) as answer:
                 assert answer.status == status, (address, headers)
 
-        await daemon.faces.browser.shut()
+        await daemon.faces.browser.stop_and_sign_out()
         async with reader.get(served.address) as answer:
             assert answer.status == 200
         await daemon.transfer.own_feeds.stop(served.number)

@@ -17,7 +17,7 @@ from pkn_protocol.control.recognition import CorrectRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.faces.web.pages.players import with_time_links
+from pknd.faces.web.pages.players import link_timestamps
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.sources.feeds import downloads_to_prolong, entries_to_keep
 from tests.support.authoring import hits, seen
@@ -257,8 +257,8 @@ async def test_both_computers_keep_the_downloads(anna: Inside, site: Site, days:
 
 def test_only_times_in_prose_are_links() -> None:
     plain = '<a title="1:00">1:00</a><code>1:00</code> 10:30 am, 3:1, 1:60, T10:30, 1:00:00:00 a.org:80:10'
-    assert with_time_links(plain, None) == plain
-    linked = with_time_links("<li>(1:02:09) 75:00.</li>", None)
+    assert link_timestamps(plain, None) == plain
+    linked = link_timestamps("<li>(1:02:09) 75:00.</li>", None)
     assert linked == '<li>(<a href="#t=3729">1:02:09</a>) <a href="#t=4500">75:00</a>.</li>'
 
 

@@ -9,78 +9,78 @@ from urllib.parse import quote
 from pkn_protocol.control.steps import NextStep, Notice, Step
 
 
-class Way(NamedTuple):
+class StepLink(NamedTuple):
     """Words for a link, and the address that it leads to."""
 
-    words: str
+    label: str
     address: str
 
 
-WAYS: Mapping[Step, Way] = {
-    Step.LIST_OWN_ITEMS: Way("See what you wrote", "/search?by=me"),
-    Step.SEARCH: Way("Search for it", "/search?q={words}"),
-    Step.SHOW_HISTORY: Way("See its versions", "/items/{item}/history"),
-    Step.DROP_VERSIONS: Way("Delete its old versions", "/items/{item}/history#drop"),
-    Step.MERGE_VERSIONS: Way("Merge its versions", "/items/{item}/merge"),
-    Step.GET_CONTENT: Way("Try to fetch it", "/items/{item}"),
-    Step.RETRACT_ITEM: Way("Open it, to delete it", "/items/{item}"),
-    Step.TRASH_ITEM: Way("Open it, to put it into the trash", "/items/{item}"),
-    Step.RESTORE_VERSION: Way("See its versions", "/items/{item}/history"),
-    Step.SUGGEST_CHANGE: Way("Suggest a change", "/items/{item}/suggest"),
-    Step.CUT_ITEM: Way("Make a copy", "/items/{item}/cut"),
-    Step.CHANGE_READERS: Way("Share with…", "/items/{item}/readers"),
-    Step.REPLACE_PAGE: Way("Take the new text", "/bookmarks?replace=1&url={url}"),
-    Step.SHARE_ITEM: Way("Share it", "/items/{item}/readers"),
-    Step.MAKE_PRIVATE: Way("Make it private", "/items/{item}/readers"),
-    Step.SHOW_ITEM: Way("Open it", "/items/{item}"),
-    Step.COMMENT: Way("Comment on it", "/items/{item}#answer"),
-    Step.LIST_FOLDERS: Way("See your folders", "/folders"),
-    Step.UNFOLLOW: Way("See your folders", "/folders"),
-    Step.LIST_FEEDS: Way("See your feeds", "/feeds"),
-    Step.LIST_INVITATIONS: Way("See your invitations", "/people#invite"),
-    Step.LIST_JOINS: Way("See your invitations", "/people#invite"),
-    Step.CHOOSE_NAME: Way("Choose your name", "/machine#settings"),
-    Step.LIST_PEOPLE: Way("See the people around you", "/people"),
-    Step.TRUST_PERSON: Way("See this person", "/people/{person}"),
-    Step.NAME_PERSON: Way("See the people around you", "/people"),
-    Step.BLOCK_PERSON: Way("See this person", "/people/{person}"),
-    Step.UNBLOCK_PERSON: Way("See this person", "/people/{person}"),
-    Step.SHOW_WORDS: Way("See your recovery words", "/machine#recovery"),
-    Step.REVIEW: Way("See what waits", "/review"),
-    Step.FOLLOW_CONTINUATION: Way("See your teams", "/circles"),
-    Step.CONTINUE_CIRCLE: Way("Continue the team", "/circles?back={circle}#back"),
-    Step.LIST_DRAFTS: Way("See your drafts", "/drafts"),
-    Step.JOIN_CIRCLE: Way("Go on with the members", "/circles?back={circle}#back"),
-    Step.SHOW_MAILBOX: Way("Show the mailbox", "/circle/mailbox?name={circle}"),
-    Step.NAME_MAILBOX: Way("Name its place", "/circle/mailbox?name={circle}"),
-    Step.ADD_MEMBER: Way("See the team’s people", "/circle/people?name={circle}"),
-    Step.ANSWER_RETURN: Way("Answer them", "/circle/people?name={circle}"),
-    Step.LIST_LATE_WORK: Way("See these changes", "/circle/people?name={circle}#copies"),
-    Step.LIST_CIRCLES: Way("See your teams", "/circles"),
-    Step.LIST_DEVICES: Way("See your computers", "/devices"),
-    Step.INVITE_DEVICE: Way("See your computers", "/devices"),
-    Step.JOIN_DEVICE: Way("Add this computer to yours", "/restore/computer"),
-    Step.LIST_WATCHES: Way("See what you watch", "/watched"),
-    Step.LIST_PEERS: Way("See who is online", "/machine#near"),
-    Step.CONNECT: Way("Find somebody by their address", "/people#invite"),
-    Step.CHANGE_SETTING: Way("See the settings", "/machine#{setting}"),
+STEP_LINKS: Mapping[Step, StepLink] = {
+    Step.LIST_OWN_ITEMS: StepLink("See what you wrote", "/search?by=me"),
+    Step.SEARCH: StepLink("Search for it", "/search?q={words}"),
+    Step.SHOW_HISTORY: StepLink("See its versions", "/items/{item}/history"),
+    Step.DROP_VERSIONS: StepLink("Delete its old versions", "/items/{item}/history#drop"),
+    Step.MERGE_VERSIONS: StepLink("Merge its versions", "/items/{item}/merge"),
+    Step.GET_CONTENT: StepLink("Try to fetch it", "/items/{item}"),
+    Step.RETRACT_ITEM: StepLink("Open it, to delete it", "/items/{item}"),
+    Step.TRASH_ITEM: StepLink("Open it, to put it into the trash", "/items/{item}"),
+    Step.RESTORE_VERSION: StepLink("See its versions", "/items/{item}/history"),
+    Step.SUGGEST_CHANGE: StepLink("Suggest a change", "/items/{item}/suggest"),
+    Step.CUT_ITEM: StepLink("Make a copy", "/items/{item}/cut"),
+    Step.CHANGE_READERS: StepLink("Share with…", "/items/{item}/readers"),
+    Step.REPLACE_PAGE: StepLink("Take the new text", "/bookmarks?replace=1&url={url}"),
+    Step.SHARE_ITEM: StepLink("Share it", "/items/{item}/readers"),
+    Step.MAKE_PRIVATE: StepLink("Make it private", "/items/{item}/readers"),
+    Step.SHOW_ITEM: StepLink("Open it", "/items/{item}"),
+    Step.COMMENT: StepLink("Comment on it", "/items/{item}#answer"),
+    Step.LIST_FOLDERS: StepLink("See your folders", "/folders"),
+    Step.UNFOLLOW: StepLink("See your folders", "/folders"),
+    Step.LIST_FEEDS: StepLink("See your feeds", "/feeds"),
+    Step.LIST_INVITATIONS: StepLink("See your invitations", "/people#invite"),
+    Step.LIST_JOINS: StepLink("See your invitations", "/people#invite"),
+    Step.CHOOSE_NAME: StepLink("Choose your name", "/machine#settings"),
+    Step.LIST_PEOPLE: StepLink("See the people around you", "/people"),
+    Step.TRUST_PERSON: StepLink("See this person", "/people/{person}"),
+    Step.NAME_PERSON: StepLink("See the people around you", "/people"),
+    Step.BLOCK_PERSON: StepLink("See this person", "/people/{person}"),
+    Step.UNBLOCK_PERSON: StepLink("See this person", "/people/{person}"),
+    Step.SHOW_WORDS: StepLink("See your recovery words", "/machine#recovery"),
+    Step.REVIEW: StepLink("See what waits", "/review"),
+    Step.FOLLOW_CONTINUATION: StepLink("See your teams", "/circles"),
+    Step.CONTINUE_CIRCLE: StepLink("Continue the team", "/circles?back={circle}#back"),
+    Step.LIST_DRAFTS: StepLink("See your drafts", "/drafts"),
+    Step.JOIN_CIRCLE: StepLink("Go on with the members", "/circles?back={circle}#back"),
+    Step.SHOW_MAILBOX: StepLink("Show the mailbox", "/circle/mailbox?name={circle}"),
+    Step.NAME_MAILBOX: StepLink("Name its place", "/circle/mailbox?name={circle}"),
+    Step.ADD_MEMBER: StepLink("See the team’s people", "/circle/people?name={circle}"),
+    Step.ANSWER_RETURN: StepLink("Answer them", "/circle/people?name={circle}"),
+    Step.LIST_LATE_WORK: StepLink("See these changes", "/circle/people?name={circle}#copies"),
+    Step.LIST_CIRCLES: StepLink("See your teams", "/circles"),
+    Step.LIST_DEVICES: StepLink("See your computers", "/devices"),
+    Step.INVITE_DEVICE: StepLink("See your computers", "/devices"),
+    Step.JOIN_DEVICE: StepLink("Add this computer to yours", "/restore/computer"),
+    Step.LIST_WATCHES: StepLink("See what you watch", "/watched"),
+    Step.LIST_PEERS: StepLink("See who is online", "/machine#near"),
+    Step.CONNECT: StepLink("Find somebody by their address", "/people#invite"),
+    Step.CHANGE_SETTING: StepLink("See the settings", "/machine#{setting}"),
 }
 """Steps that the web interface offers. Others belong to a terminal, or to the form that was sent."""
 
 
-def way_on(hint: str) -> Way | None:
+def link_for_hint(hint: str) -> StepLink | None:
     """Return the link for a hint, or None if no view offers its step."""
     if not isinstance(hint, Notice) or hint.next_step is None:
         return None
-    return _way(hint.next_step)
+    return _link_for_step(hint.next_step)
 
 
-def _way(next_step: NextStep) -> Way | None:
-    way = WAYS.get(next_step.step)
-    if way is None:
+def _link_for_step(next_step: NextStep) -> StepLink | None:
+    link = STEP_LINKS.get(next_step.step)
+    if link is None:
         return None
     facts = {name: quote(fact.encode("utf-8", "replace"), safe="") for name, fact in next_step.facts.items()}
     try:
-        return Way(way.words, way.address.format_map(facts))
+        return StepLink(link.label, link.address.format_map(facts))
     except KeyError:
         return None

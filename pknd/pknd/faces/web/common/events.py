@@ -9,25 +9,25 @@ from collections.abc import Awaitable, Callable
 from aiohttp import web
 
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, SHOWN_TOPICS
+from pknd.faces.web.face import FACE, VIEW_TOPICS
 
-_PAUSE_SECONDS = 1.0
+_MIN_GAP_SECONDS = 1.0
 """An import commits many times a second, and a reader needs none of these states."""
 
 
-async def send_changes(request: web.Request, current: Callable[[], Awaitable[str]]) -> web.StreamResponse:
+async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable[str]]) -> web.StreamResponse:
     """Send the digest of what a view shows: at once, and then whenever it changes."""
-    changed = request.app[FACE].changes.wakeup(*SHOWN_TOPICS)
+    wakeup = request.app[FACE].changes.wakeup(*VIEW_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
-    digest, sent = await current(), None
+    digest, sent_digest = await read_digest(), None
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)
     with contextlib.suppress(ConnectionResetError, DomainError):
         while True:
-            if digest != sent:
+            if digest != sent_digest:
                 await response.write(f"data: {digest}\n\n".encode())
-                sent = digest
-            await asyncio.sleep(_PAUSE_SECONDS)
-            await changed.wait()
-            digest = await current()
+                sent_digest = digest
+            await asyncio.sleep(_MIN_GAP_SECONDS)
+            await wakeup.wait()
+            digest = await read_digest()
     return response

@@ -12,10 +12,10 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, TOKEN_FIELD
 
-DAMAGED = (ValueError, RuntimeError, HttpProcessingError)
+DAMAGED_FORM_ERRORS = (ValueError, RuntimeError, HttpProcessingError)
 """The errors of aiohttp for a damaged form."""
 _CHUNK_BYTES = 1024 * 1024
-_TOKEN_BYTES = 1024
+_MAX_TOKEN_BYTES = 1024
 
 
 @value_class
@@ -23,44 +23,44 @@ class FormStart:
     """A form's token, the unread part behind it, and the reader of the further parts."""
 
     token: str
-    first: BodyPartReader | MultipartReader | None
+    first_part: BodyPartReader | MultipartReader | None
     parts: MultipartReader
 
 
-_START = web.RequestKey("start of the form", FormStart)
+_FORM_START = web.RequestKey("start of the form", FormStart)
 
 
-def not_whole() -> DomainError:
+def incomplete_upload_error() -> DomainError:
     return DomainError(ErrorCode.BAD_REQUEST, "the files did not arrive whole", "try again")
 
 
-async def form_start(request: web.Request) -> FormStart:
+async def read_form_start(request: web.Request) -> FormStart:
     """Read a form up to its first file, once for each request. Raises DomainError."""
-    if _START not in request:
+    if _FORM_START not in request:
         if request.content_type != "multipart/form-data":
             raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")
         try:
             parts = await request.multipart()
             field, token = await parts.next(), b""
             if isinstance(field, BodyPartReader) and field.name == TOKEN_FIELD:
-                while len(token) < _TOKEN_BYTES and not field.at_eof():
+                while len(token) < _MAX_TOKEN_BYTES and not field.at_eof():
                     token += await field.read_chunk()
-            first = await parts.next() if 0 < len(token) < _TOKEN_BYTES else None
-        except DAMAGED as error:
-            raise not_whole() from error
-        request[_START] = FormStart(token.decode(errors="replace"), first, parts)
-    return request[_START]
+            first_part = await parts.next() if 0 < len(token) < _MAX_TOKEN_BYTES else None
+        except DAMAGED_FORM_ERRORS as error:
+            raise incomplete_upload_error() from error
+        request[_FORM_START] = FormStart(token.decode(errors="replace"), first_part, parts)
+    return request[_FORM_START]
 
 
-async def sent_file(request: web.Request) -> AsyncIterator[bytes]:
+async def read_uploaded_file(request: web.Request) -> AsyncIterator[bytes]:
     """Check the form's first field, its token, and return the chunks of the second. Raises DomainError."""
-    start = await form_start(request)
+    start = await read_form_start(request)
     request.app[FACE].check_token(request, start.token)
-    if isinstance(start.first, BodyPartReader) and start.first.filename:
-        return _chunks(start.first)
+    if isinstance(start.first_part, BodyPartReader) and start.first_part.filename:
+        return _read_chunks(start.first_part)
     raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")
 
 
-async def _chunks(file: BodyPartReader) -> AsyncIterator[bytes]:
+async def _read_chunks(file: BodyPartReader) -> AsyncIterator[bytes]:
     while not file.at_eof():
         yield await file.read_chunk(_CHUNK_BYTES)

@@ -14,20 +14,20 @@ class Paging:
     total: int
 
     @property
-    def first(self) -> int:
+    def first_number(self) -> int:
         return (self.page - 1) * PAGE_LENGTH + 1
 
     @property
-    def last(self) -> int:
+    def last_number(self) -> int:
         return min(self.page * PAGE_LENGTH, self.total)
 
     @property
-    def pages(self) -> int:
+    def page_count(self) -> int:
         return max(-(-self.total // PAGE_LENGTH), 1)
 
 
-def asked_page(request: web.Request) -> int:
+def requested_page(request: web.Request) -> int:
     """Read the parameter `page`. Anything but a number means the first."""
-    typed = request.query.get("page", "")
-    is_number = typed.isascii() and typed.isdecimal() and len(typed) < len(str(MAX_PAGES))
-    return max(int(typed), 1) if is_number else 1
+    text = request.query.get("page", "")
+    is_number = text.isascii() and text.isdecimal() and len(text) < len(str(MAX_PAGES))
+    return max(int(text), 1) if is_number else 1

@@ -44,9 +44,12 @@ class PendingFiles:
     def get(self, key: str) -> PendingFile | None:
         return self._files.get(key)
 
-    def add(self, given_name: str, content: IO[bytes], taken: Collection[str]) -> PendingFile:
-        """Keep a file, under a name that is not `taken`."""
-        key, name = self._random_bytes(8).hex(), _unique(PureWindowsPath(given_name).name or "file", taken)
+    def add(self, given_name: str, content: IO[bytes], used_names: Collection[str]) -> PendingFile:
+        """Keep a file, under a name that is not `used_names`."""
+        key, name = (
+            self._random_bytes(8).hex(),
+            _unique_name(PureWindowsPath(given_name).name or "file", used_names),
+        )
         with self._lock:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():
@@ -56,9 +59,9 @@ class PendingFiles:
             with path.open("wb") as target:
                 copyfileobj(content, target)
                 file = self._files[key] = PendingFile(key, name, path, target.tell())
-            held = self._files.values()
-            while len(held) > _MAX_FILES or sum(one.size for one in held) > _MAX_BYTES:
-                self._remove(next(iter(held)))
+            files = self._files.values()
+            while len(files) > _MAX_FILES or sum(other_file.size for other_file in files) > _MAX_BYTES:
+                self._remove(next(iter(files)))
         return file
 
     def remove(self, files: Collection[PendingFile]) -> None:
@@ -75,9 +78,9 @@ class PendingFiles:
         rmtree(file.path.parent, ignore_errors=True)
 
 
-def _unique(name: str, taken: Collection[str]) -> str:
-    first, number = PurePosixPath(name), 1
-    while name in taken:
+def _unique_name(name: str, used_names: Collection[str]) -> str:
+    original, number = PurePosixPath(name), 1
+    while name in used_names:
         number += 1
-        name = f"{first.stem}-{number}{first.suffix}"
+        name = f"{original.stem}-{number}{original.suffix}"
     return name

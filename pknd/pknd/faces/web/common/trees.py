@@ -14,7 +14,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import Face, Near, field
+from pknd.faces.web.face import Face, KnownPeople, form_field
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Folder, FolderEntry
 
@@ -23,7 +23,7 @@ SIDEBAR_ROWS = 50
 _MAX_SIBLINGS = 1000
 
 
-class Root(NamedTuple):
+class TreeRoot(NamedTuple):
     """The tree of a circle or of another person, or else the user's own."""
 
     circle: str | None = None
@@ -31,7 +31,7 @@ class Root(NamedTuple):
 
     @property
     def query(self) -> str:
-        return _query(self)
+        return _root_query(self)
 
     def address(self, path: str = TOP) -> str:
         # Paths stand in the query, where no browser shortens them.
@@ -43,33 +43,37 @@ class Root(NamedTuple):
 
 
 @lru_cache(maxsize=256)
-def _query(root: Root) -> str:
+def _root_query(root: TreeRoot) -> str:
     return urlencode({name: value for name, value in root._asdict().items() if value})
 
 
 class TreeView:
-    rows = SIDEBAR_ROWS
+    row_limit = SIDEBAR_ROWS
 
-    def __init__(self, branch: Branch, near: Near) -> None:
-        self.levels, self.circle, self._near = branch.levels, branch.circle, near
+    def __init__(self, branch: Branch, known_people: KnownPeople) -> None:
+        self.levels, self.circle, self._known_people = branch.levels, branch.circle, known_people
         self.folder = branch.levels[-1]
         self.is_writable = not branch.is_read_only
         if branch.circle is not None:
-            self.name, self.root, self.query = branch.circle, Root(branch.circle), Root(branch.circle).query
+            self.name, self.root, self.query = (
+                branch.circle,
+                TreeRoot(branch.circle),
+                TreeRoot(branch.circle).query,
+            )
         else:
-            by = near.by_id(branch.author or "", "somebody", claimed=False)
-            self.name, self.query = "My notes" if by.own else by.name, Root(author=by.id).query
-            self.root, self.is_writable = Root(author=None if by.own else by.id), by.own
+            owner = known_people.speaker_by_id(branch.author or "", "somebody", claimed=False)
+            self.name, self.query = "My notes" if owner.own else owner.name, TreeRoot(author=owner.id).query
+            self.root, self.is_writable = TreeRoot(author=None if owner.own else owner.id), owner.own
 
     def address(self, path: str = TOP) -> str:
         return self.root.address(path)
 
-    def write_address(self, title: str = "") -> str:
+    def new_page_address(self, title: str = "") -> str:
         values = {"to": self.circle, "folder": self.folder.path[1:], "title": title, "draft": "new"}
         return "/write?" + urlencode({name: value for name, value in values.items() if value})
 
-    def is_front(self, item: str) -> bool:
-        return any(one.is_front and cid_text(one.item) == item for one in self.folder.entries[:1])
+    def is_front_page(self, item: str) -> bool:
+        return any(entry.is_front and cid_text(entry.item) == item for entry in self.folder.entries[:1])
 
     @staticmethod
     def is_folder(child: Child) -> bool:
@@ -80,46 +84,48 @@ class TreeView:
         """Name an item or a folder as a move does."""
         return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
 
-    def owner_of(self, entry: FolderEntry) -> str:
-        return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name
+    def owner_name(self, entry: FolderEntry) -> str:
+        return self._known_people.speaker_by_id(did_key(entry.owner), "somebody", claimed=False).name
 
 
-def with_destination(form: Mapping[str, Any]) -> dict[str, Any]:
+def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
     """Spell out the place that was chosen in the tree of Move. Only a folder's form has a `name`."""
-    if not (place := dict(parse_qsl(field(form, "place")))):
+    if not (destination := dict(parse_qsl(form_field(form, "place")))):
         return dict(form)
-    path = typed_path(f"{place.get('path', '')}/{field(form, 'new')}")
-    return {**form, "to": place.get("to", ""), "parent" if "name" in form else "folder": path}
+    path = typed_path(f"{destination.get('path', '')}/{form_field(form, 'new')}")
+    return {**form, "to": destination.get("to", ""), "parent" if "name" in form else "folder": path}
 
 
-async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
+async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str) -> str:
     """Find the team's folder that a user typed as the tree shows it: by titles, and in any letter case.
 
     Raises:
         DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
     """
-    collections, path = face.library.collections, typed_path(typed)
+    collections, path = face.library.collections, typed_path(typed_folder)
     if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
-        return typed
-    found = TOP
+        return typed_folder
+    resolved = TOP
     for name in names_in(path):
-        [level] = await collections.list_folders([TreeRequest(circle, folder=found, limit=_MAX_SIBLINGS)])
-        below = [one for one in level.children if isinstance(one, Folder)] if level else []
-        found = posixpath.join(found, name)
-        if all(one.path != found for one in below):
-            alike = [
-                one.path
-                for one in below
-                if name.casefold() in (one.label.casefold(), posixpath.basename(one.path).casefold())
+        [level] = await collections.list_folders([TreeRequest(circle, folder=resolved, limit=_MAX_SIBLINGS)])
+        subfolders = [child for child in level.children if isinstance(child, Folder)] if level else []
+        resolved = posixpath.join(resolved, name)
+        if all(folder.path != resolved for folder in subfolders):
+            matches = [
+                folder.path
+                for folder in subfolders
+                if name.casefold() in (folder.label.casefold(), posixpath.basename(folder.path).casefold())
             ]
-            if not alike and posixpath.dirname(found) == TOP:
+            if not matches and posixpath.dirname(resolved) == TOP:
                 _check_is_no_section(face, circle, name)
-            found = alike[0] if len(alike) == 1 else found
-    return found
+            resolved = matches[0] if len(matches) == 1 else resolved
+    return resolved
 
 
 def _check_is_no_section(face: Face, team: str, name: str) -> None:
-    sections = next((one.sections for one in face.library.collections.teams() if one.name == team), ())
+    sections = next(
+        (candidate.sections for candidate in face.library.collections.teams() if candidate.name == team), ()
+    )
     if name.casefold() in map(str.casefold, sections):
         raise DomainError(
             ErrorCode.CONFLICT,
@@ -128,6 +134,6 @@ def _check_is_no_section(face: Face, team: str, name: str) -> None:
         )
 
 
-async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:
+async def load_item_tree(face: Face, item: ItemDetail, known_people: KnownPeople) -> TreeView | None:
     branch = await face.library.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
-    return None if branch is None else TreeView(branch, near)
+    return None if branch is None else TreeView(branch, known_people)

@@ -5,33 +5,35 @@ from __future__ import annotations
 from aiohttp import web
 
 from pkn_protocol.control.status import SettingSource
-from pknd.faces.web.common.sidebar import OPEN
+from pknd.faces.web.common.sidebar import OPEN_FOLDERS
 from pknd.faces.web.face import COOKIE, FACE
 from pknd.social.trust.own_circles import PRIVATE
 
 
-async def usual_readers(request: web.Request, asked: str = "") -> str:
-    """Choose the readers by `asked` from the address, else by the tree that this browser showed last."""
+async def choose_default_readers(request: web.Request, requested: str = "") -> str:
+    """Choose the readers by `requested` from the address, else by the tree that this browser showed last."""
     face = request.app[FACE]
     teams = list(face.library.collections.teams())
-    names = {name: name not in one.read_only for one in teams for name in (one.name, *one.sections)}
+    can_write_to = {
+        name: name not in team.read_only for team in teams for name in (team.name, *team.sections)
+    }
     default = await face.social.settings.setting("default_audience")
     is_chosen = default.source is not SettingSource.DEFAULT
-    pairs = face.pairs()
-    names |= dict.fromkeys(pairs, True)
-    opened = request.app[OPEN].get(request[COOKIE])
-    shown = opened.branch[0][0] if opened is not None and opened.branch else None
+    teams_of_two = face.teams_of_two()
+    can_write_to |= dict.fromkeys(teams_of_two, True)
+    open_folders = request.app[OPEN_FOLDERS].get(request[COOKIE])
+    last_root = open_folders.branch[0][0] if open_folders is not None and open_folders.branch else None
     # An address may come from anywhere, so it cannot make a text public.
-    if asked == PRIVATE or asked in names or face.is_contact(asked):
-        wanted = asked
-    elif not teams or (is_chosen and default.value not in names):
-        wanted = default.value
-    elif shown is not None and shown.circle in names and not asked:
-        wanted = PRIVATE if shown.circle in pairs else shown.circle
-    elif is_chosen or asked or (await face.speakers()).trusted:
-        wanted = default.value
+    if requested == PRIVATE or requested in can_write_to or face.is_contact(requested):
+        audience = requested
+    elif not teams or (is_chosen and default.value not in can_write_to):
+        audience = default.value
+    elif last_root is not None and last_root.circle in can_write_to and not requested:
+        audience = PRIVATE if last_root.circle in teams_of_two else last_root.circle
+    elif is_chosen or requested or (await face.known_people()).trusted_names:
+        audience = default.value
     else:
         # An invitation link makes nobody trust anybody, so the usual readers would be nobody.
-        wanted = teams[0].name if len(teams) == 1 and shown is None else PRIVATE
+        audience = teams[0].name if len(teams) == 1 and last_root is None else PRIVATE
     # A text that was meant for a team must not go to other people instead.
-    return wanted if names.get(wanted, True) else PRIVATE
+    return audience if can_write_to.get(audience, True) else PRIVATE

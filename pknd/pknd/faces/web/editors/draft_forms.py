@@ -15,18 +15,18 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pknd.faces.web.face import FACE, Face
-from pknd.faces.web.pages.differences import Place, places
+from pknd.faces.web.pages.differences import DiffBlock, parse_diff_blocks
 from pknd.library.drafts.service import DraftForm, RebasedDraft
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
 
-NEW = "new"
+NEW_DRAFT = "new"
 """In an editor's address, the draft that leaves the stored ones alone."""
-STORED = "draft"
+STORED_FILE_KEY = "draft"
 """In the field `kept`, the key of a file that lies in the form's draft."""
-_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
-_NAME = re.compile(r"\w{1,64}", re.ASCII)
+_DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
+_DRAFT_ID = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
-_HAPPENED = {
+_CAUSE_MESSAGES = {
     DraftCause.LATE: "Words of this page were erased before your edit arrived, so it was not published.",
     DraftCause.DROPPED: "Old versions were deleted while you wrote. Your changes are now on the current text.",
     DraftCause.ERASED: "Words of this page were erased while you wrote. Your changes are on the remaining text.",
@@ -39,107 +39,122 @@ _HAPPENED = {
 }
 
 
-def happened(cause: str) -> str:
-    return _HAPPENED.get(DraftCause(cause), "")
+def describe_cause(cause: str) -> str:
+    return _CAUSE_MESSAGES.get(DraftCause(cause), "")
 
 
-def typed_tags(typed: str) -> tuple[str, ...]:
-    return tuple(tag for part in typed.split(",") if (tag := part.strip().lstrip("#")))
+def parse_tags(text: str) -> tuple[str, ...]:
+    return tuple(tag for part in text.split(",") if (tag := part.strip().lstrip("#")))
 
 
-def form_of(face: Face, values: Mapping[str, str]) -> DraftForm:
+def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
     """Read the draft in a form. A tab of an earlier release sends neither stamp nor start."""
-    fresh, base, versions = face.random_bytes(8).hex(), None, tuple[Cid, ...]()
+    new_id, base, versions = face.random_bytes(8).hex(), None, tuple[Cid, ...]()
     with suppress(ValueError, RecursionError):
         versions = tuple(map(parse_cid, values["base"].split()))
         if values["start"]:
             base = decode_base(values["start"])
         elif versions:
             base = DraftBase(parse_cid(values["item"]), versions, 0, None)
-    present = DraftContent(" ".join(values["title"].split()), typed_tags(values["tags"]), values["text"])
+    content = DraftContent(" ".join(values["title"].split()), parse_tags(values["tags"]), values["text"])
     if values["merged"] and base is not None and base.content is not None:
-        present = DraftContent(base.content.title, base.content.tags, present.text)
+        content = DraftContent(base.content.title, base.content.tags, content.text)
     draft = PrivateDraft(
-        values["draft"] if _NAME.fullmatch(values["draft"]) else fresh,
+        values["draft"] if _DRAFT_ID.fullmatch(values["draft"]) else new_id,
         base,
-        present,
+        content,
         face.now(),
         place=values["place"] or ("edit" if base else "/write"),
-        fields={name: values[name] for name in _FIELDS if values[name]},
-        stamp=values["stamp"] if _STAMP.fullmatch(values["stamp"]) else f"{fresh}.0",
+        fields={name: values[name] for name in _DRAFT_FIELDS if values[name]},
+        stamp=values["stamp"] if _STAMP.fullmatch(values["stamp"]) else f"{new_id}.0",
     )
     return DraftForm(draft, versions, values["seen"])
 
 
-def values_in(draft: PrivateDraft) -> dict[str, str]:
-    present, base = draft.content, draft.base
-    values = {"title": present.title, "tags": ", ".join(present.tags), "text": present.text}
+def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
+    content, base = draft.content, draft.base
+    values = {"title": content.title, "tags": ", ".join(content.tags), "text": content.text}
     if base is not None:
         values |= {"base": " ".join(map(cid_text, base.versions)), "start": encode_base(base)}
     values |= dict.fromkeys(("live", "origin", "onward"), "")
     return values | {**draft.fields, "draft": draft.id, "cause": draft.cause}
 
 
-async def start_of(face: Face, item: ItemDetail) -> str:
+async def encode_draft_base(face: Face, item: ItemDetail) -> str:
     """Describe the shown text of an item for a hidden field."""
     content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
     return encode_base(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
 
 
-async def opened(
+async def editor_context(
     request: web.Request, values: Mapping[str, str], item: ItemDetail | None = None, place: str = ""
 ) -> dict[str, Any]:
     """Gather the context of an editor that opens with `values`, or with its draft.
 
     `item` has the text that it changes, and `place` is then the last part of its address.
     """
-    face, asked = request.app[FACE], request.query.get("draft")
-    drafts, fresh = face.library.drafts, face.random_bytes(8).hex()
+    face, requested_id = request.app[FACE], request.query.get("draft")
+    drafts, new_id = face.library.drafts, face.random_bytes(8).hex()
     place = place or str(request.rel_url.without_query_params("draft"))
-    values = {**values, "draft": fresh, "stamp": f"{fresh}.0", "place": place}
-    found = await drafts.list_for_editor(parse_cid(item.item) if item else None)
+    values = {**values, "draft": new_id, "stamp": f"{new_id}.0", "place": place}
+    stored_drafts = await drafts.list_for_editor(parse_cid(item.item) if item else None)
     if item is not None:
-        values |= {"start": await start_of(face, item), "in_team": "yes" if item.in_circle else ""}
+        values |= {"start": await encode_draft_base(face, item), "in_team": "yes" if item.in_circle else ""}
 
-    def is_meant(draft: PrivateDraft) -> bool:
+    def should_resume(draft: PrivateDraft) -> bool:
         # A writer who has become a reader goes on with her edit as a suggestion.
-        return draft.id == asked or (
-            (asked is None or (asked != NEW and item is not None))
+        return draft.id == requested_id or (
+            (requested_id is None or (requested_id != NEW_DRAFT and item is not None))
             and (draft.place == place or {draft.place, place} == {"edit", "suggest"})
         )
 
-    meant = sorted((one for one in found if is_meant(one[0])), key=lambda one: one[0].id != asked)
-    others = [shape for _, shape in found if not meant or shape is not meant[0][1]]
-    context = {"values": values, "other_drafts": others, "opening": "apart" if asked == NEW else "page"}
-    if not meant:
+    resumable = sorted(
+        (pair for pair in stored_drafts if should_resume(pair[0])),
+        key=lambda pair: pair[0].id != requested_id,
+    )
+    other_drafts = [
+        summary for _, summary in stored_drafts if not resumable or summary is not resumable[0][1]
+    ]
+    context = {
+        "values": values,
+        "other_drafts": other_drafts,
+        "opening": "apart" if requested_id == NEW_DRAFT else "page",
+    }
+    if not resumable:
         return context
-    draft, shape = meant[0]
-    is_behind = item is not None and set(values_in(draft)["base"].split()) != set(item.shown)
+    draft, summary = resumable[0]
+    is_behind = item is not None and set(draft_to_values(draft)["base"].split()) != set(item.shown)
     return context | {
-        "values": values | values_in(draft) | {"seen": draft.stamp, "place": draft.place},
+        "values": values | draft_to_values(draft) | {"seen": draft.stamp, "place": draft.place},
         "opening": "draft",
-        "resumed": shape,
+        "resumed": summary,
         "is_behind": is_behind,
-        "happened": happened(draft.cause),
-        "changes": await changes_in(shape) if item else (),
+        "happened": describe_cause(draft.cause),
+        "changes": await draft_changes(summary) if item else (),
         "stored_files": await drafts.list_files(draft.id),
     }
 
 
-async def changes_in(draft: Draft) -> list[Place]:
-    return await asyncio.to_thread(lambda: list(places(draft.diff)))
+async def draft_changes(draft: Draft) -> list[DiffBlock]:
+    return await asyncio.to_thread(lambda: list(parse_diff_blocks(draft.diff)))
 
 
-async def after_its_page(face: Face, outcome: RebasedDraft) -> tuple[str, list[str]]:
+async def end_orphaned_draft(face: Face, outcome: RebasedDraft) -> tuple[str, list[str]]:
     """End a draft whose page is gone. Return where its writer goes, and what she is told there."""
     if outcome.page is None:
         raise TypeError("only the draft of an item can lose its page")
     async with face.library.drafts.lock:
         note = await face.library.drafts.keep_own_words(outcome, outcome.page.state.item)
-    fates = {"moved": "was moved to a place that you cannot read", "erased": "was erased"}
-    said = f"The page {fates.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
-    kept = " Your own words are in this private note." if note else ""
-    if rest := await face.library.drafts.find_leftover(outcome.draft):
-        kept += f" Your {'files are' if rest.cause is DraftCause.FILES else 'text is'} under Drafts."
-    return f"/items/{cid_text(note)}" if note else "/drafts", [f"{said} Nothing was published.{kept}"]
+    endings = {"moved": "was moved to a place that you cannot read", "erased": "was erased"}
+    message = (
+        f"The page {endings.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
+    )
+    kept_message = " Your own words are in this private note." if note else ""
+    if remainder := await face.library.drafts.find_leftover(outcome.draft):
+        kept_message += (
+            f" Your {'files are' if remainder.cause is DraftCause.FILES else 'text is'} under Drafts."
+        )
+    return f"/items/{cid_text(note)}" if note else "/drafts", [
+        f"{message} Nothing was published.{kept_message}"
+    ]

@@ -15,18 +15,23 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, PublishRequest
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
-from pknd.faces.control.replies import explained
+from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.pending import PendingFile
-from pknd.faces.web.common.words import listed
-from pknd.faces.web.editors.draft_forms import STORED, form_of, happened, values_in
-from pknd.faces.web.editors.preview import preview_of
-from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.common.words import join_with_and
+from pknd.faces.web.editors.draft_forms import (
+    STORED_FILE_KEY,
+    describe_cause,
+    draft_to_values,
+    parse_draft_form,
+)
+from pknd.faces.web.editors.preview import render_preview
+from pknd.faces.web.face import FACE, Face, form_field
 from pknd.library.drafts.rebasing import RebaseStatus
 from pknd.library.publishing.uploads import embed_markdown, hidden_names, replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.private_drafts import DraftFile, PrivateDraft
 
-BLANK = dict.fromkeys(
+BLANK_VALUES = dict.fromkeys(
     (
         *("title", "text", "tags", "folder", "kind", "to", "base", "merged", "message", "secret", "widen"),
         *("origin", "onward"),
@@ -35,88 +40,102 @@ BLANK = dict.fromkeys(
     "",
 )
 """The fields of an empty editor."""
-_ARRIVING = "Words of the page were erased, and the remaining text has not arrived. Try again soon."
-VISUAL_EDITOR = Path(__file__).parents[1] / "static" / "built" / "editor.js"
+_TEXT_MISSING_MESSAGE = (
+    "Words of the page were erased, and the remaining text has not arrived. Try again soon."
+)
+VISUAL_EDITOR_SCRIPT = Path(__file__).parents[1] / "static" / "built" / "editor.js"
 """It is missing if npm's packages could not be had when pkn was built."""
 
 
-class Sheet:
+class EditorForm:
     """A form of the editor as it was sent. `values` has all its texts, and fills a form that comes back."""
 
     def __init__(
-        self, face: Face, fields: MultiMapping[Any], instead: Mapping[str, str] | None = None
+        self, face: Face, fields: MultiMapping[Any], overrides: Mapping[str, str] | None = None
     ) -> None:
         self._face = face
         self.fields = fields
-        self.values = BLANK | {name: field(fields, name) for name in fields} | dict(instead or {})
-        self.form = form_of(face, self.values)
-        present = self.form.draft.content
-        self.title, self.tags, self.text = present.title, present.tags, present.text
+        self.values = (
+            BLANK_VALUES | {name: form_field(fields, name) for name in fields} | dict(overrides or {})
+        )
+        self.draft_form = parse_draft_form(face, self.values)
+        content = self.draft_form.draft.content
+        self.title, self.tags, self.text = content.title, content.tags, content.text
         self.files: list[PendingFile] = []
-        self.items: dict[str, str] = {}
-        """The item of each file that `attach` has signed, by its name."""
+        self.item_by_file_name: dict[str, str] = {}
+        """The item of each file that `attach_files` has signed, by its name."""
         self._uploads: list[Upload] = []
 
-    def take(self, draft: PrivateDraft) -> None:
+    def adopt_draft(self, draft: PrivateDraft) -> None:
         """Go on with the form's draft as it was brought up to its page."""
-        self.values |= values_in(draft) | {"head": ""}
+        self.values |= draft_to_values(draft) | {"head": ""}
         self.title, self.tags, self.text = draft.content.title, draft.content.tags, draft.content.text
 
-    async def keep(self) -> None:
+    async def save_draft(self) -> None:
         """Store the form's draft with its files."""
         files = {
-            DraftFile(one.name, one.size, True): await asyncio.to_thread(one.path.read_bytes)
-            for one in self.files
+            DraftFile(file.name, file.size, True): await asyncio.to_thread(file.path.read_bytes)
+            for file in self.files
         }
-        outcome = await self._face.library.drafts.save(self.form, [one.name for one in files], files)
+        outcome = await self._face.library.drafts.save(self.draft_form, [file.name for file in files], files)
         self.values |= {"draft": outcome.draft.id, "seen": outcome.draft.stamp}
         if outcome.status is RebaseStatus.MERGED:
-            self.take(outcome.draft)
+            self.adopt_draft(outcome.draft)
 
     async def receive_files(self) -> None:
         """Gather the files that waited, those of the draft, and the new ones."""
-        kept = (str(one).partition("/") for one in self.fields.getall("kept", []))
-        drafts, draft = self._face.library.drafts, self.values["draft"]
-        stored = {name: await drafts.read_file(draft, name) for key, _, name in kept if key == STORED}
-        await asyncio.to_thread(self._receive_files, stored)
+        kept_files = (str(value).partition("/") for value in self.fields.getall("kept", []))
+        drafts, draft_id = self._face.library.drafts, self.values["draft"]
+        draft_files = {
+            name: await drafts.read_file(draft_id, name)
+            for key, _, name in kept_files
+            if key == STORED_FILE_KEY
+        }
+        await asyncio.to_thread(self._collect_files, draft_files)
 
-    def _receive_files(self, stored: Mapping[str, bytes | None]) -> None:
-        pending, missing = self._face.pending, []
-        for kept in dict.fromkeys(map(str, self.fields.getall("kept", []))):
-            key, _, name = kept.partition("/")
-            if (file := pending.get(key)) is not None and file.path.exists():
+    def _collect_files(self, draft_files: Mapping[str, bytes | None]) -> None:
+        pending_files, missing = self._face.pending_files, []
+        for kept_file in dict.fromkeys(map(str, self.fields.getall("kept", []))):
+            key, _, name = kept_file.partition("/")
+            if (file := pending_files.get(key)) is not None and file.path.exists():
                 self.files.append(file)
-            elif (data := stored.get(name)) is not None:
-                self.files.append(pending.add(name, BytesIO(data), ()))
+            elif (data := draft_files.get(name)) is not None:
+                self.files.append(pending_files.add(name, BytesIO(data), ()))
             else:
                 missing.append(name)
-        for sent in self.fields.getall("files", []):
-            if isinstance(sent, web.FileField) and sent.filename:
-                self.files.append(pending.add(sent.filename, sent.file, {one.name for one in self.files}))
+        for upload in self.fields.getall("files", []):
+            if isinstance(upload, web.FileField) and upload.filename:
+                self.files.append(
+                    pending_files.add(
+                        upload.filename, upload.file, {other_file.name for other_file in self.files}
+                    )
+                )
         if missing:
             raise DomainError(
-                ErrorCode.CONFLICT, f"The form has waited too long. Attach {listed(missing)} again."
+                ErrorCode.CONFLICT, f"The form has waited too long. Attach {join_with_and(missing)} again."
             )
 
-    async def attach(self, to: str | ItemDetail) -> str:
+    async def attach_files(self, readers: str | ItemDetail) -> str:
         """Sign the files for an audience or for the readers of an item, and return the text with their ids.
 
         A file that the text does not name comes last. Nothing is stored until the text is accepted.
         """
         if not self.files:
             return self.text
-        audience, ref = (to, None) if isinstance(to, str) else (None, to.item)
-        if not (isinstance(to, str) or takes_files(to)):
+        audience, ref = (readers, None) if isinstance(readers, str) else (None, readers.item)
+        if not (isinstance(readers, str) or can_take_files(readers)):
             raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
-        hidden, items = await asyncio.to_thread(hidden_names, self.text), self.items
+        hidden_files, items = await asyncio.to_thread(hidden_names, self.text), self.item_by_file_name
         self._uploads.clear()
         for file in self.files:
-            wanted = PublishRequest(
+            publish_request = PublishRequest(
                 path=str(file.path),
-                audience=PRIVATE if file.name in hidden else audience,
+                audience=PRIVATE if file.name in hidden_files else audience,
                 widen=bool(self.values["widen"]),
             )
-            self._uploads.append(await self._face.library.items.attaching.prepare_upload(wanted, ref))
+            self._uploads.append(
+                await self._face.library.items.attaching.prepare_upload(publish_request, ref)
+            )
             items[file.name] = self._uploads[-1].item
         text = await asyncio.to_thread(replace_names_with_ids, self.text, items)
         for name, item in items.items():
@@ -128,97 +147,102 @@ class Sheet:
         """Store the files, and return the warnings on them."""
         for upload in self._uploads:
             await upload.publish()
-        await asyncio.to_thread(self._face.pending.remove, self.files)
-        return [said for upload in self._uploads for said in upload.warnings]
+        await asyncio.to_thread(self._face.pending_files.remove, self.files)
+        return [warning for upload in self._uploads for warning in upload.warnings]
 
 
-Save = Callable[[Sheet], Awaitable[tuple[str, Sequence[str]]]]
+SaveForm = Callable[[EditorForm], Awaitable[tuple[str, Sequence[str]]]]
 """Writes what a form holds. Returns the address to go to, and warnings to show there."""
 
 
-async def submitted(
+async def handle_editor_form(
     request: web.Request,
-    save: Save,
+    save: SaveForm,
     template: str,
-    instead: Mapping[str, str] | None = None,
+    overrides: Mapping[str, str] | None = None,
     /,
     **context: Any,
 ) -> web.StreamResponse:
     """Save a form. For a preview, or when it is refused, it comes back with all its texts and files.
 
-    `instead` takes the place of some of its fields.
+    `overrides` takes the place of some of its fields.
     """
     face, status = request.app[FACE], 200
-    sheet = Sheet(face, await face.form(request), instead)
+    form = EditorForm(face, await face.read_form(request), overrides)
     try:
-        await sheet.receive_files()
-        if "later" in sheet.values:
-            await sheet.keep()
-            return leave(request, "/drafts", ())
-        if "preview" not in sheet.values:
-            return await _published(request, sheet, save)
-        await sheet.keep()
-        context["preview"] = await preview_of(face, sheet.values, sheet.files)
+        await form.receive_files()
+        if "later" in form.values:
+            await form.save_draft()
+            return leave_editor(request, "/drafts", ())
+        if "preview" not in form.values:
+            return await _publish_form(request, form, save)
+        await form.save_draft()
+        context["preview"] = await render_preview(face, form.values, form.files)
     except (DomainError, OSError) as error:
-        if _is_by_script(request):
+        if _wants_json(request):
             # The script now sends the form in the ordinary way.
-            await asyncio.to_thread(face.pending.remove, sheet.files)
+            await asyncio.to_thread(face.pending_files.remove, form.files)
             return web.json_response({"returns": True})
-        context["refusal"], status = explained(error, request), 422
+        context["refusal"], status = explain_error(error, request), 422
         try:
-            await sheet.keep()
+            await form.save_draft()
         except (DomainError, OSError):
             context["is_unsaved"] = True
-    context |= {"values": sheet.values, "kept": sheet.files, "opening": "draft"}
+    context |= {"values": form.values, "kept": form.files, "opening": "draft"}
     return face.render(request, template, status=status, **context)
 
 
-async def _published(request: web.Request, sheet: Sheet, save: Save) -> web.StreamResponse:
+async def _publish_form(request: web.Request, form: EditorForm, save: SaveForm) -> web.StreamResponse:
     drafts = request.app[FACE].library.drafts
-    outcome = await drafts.rebase_form(sheet.form)
+    outcome = await drafts.rebase_form(form.draft_form)
     if outcome.status is RebaseStatus.WAITS:
-        raise DomainError(ErrorCode.CONFLICT, _ARRIVING)
+        raise DomainError(ErrorCode.CONFLICT, _TEXT_MISSING_MESSAGE)
     if outcome.status is RebaseStatus.MERGED:
-        sheet.take(outcome.draft)
+        form.adopt_draft(outcome.draft)
         if outcome.draft.base is None:
             raise DomainError(
-                ErrorCode.CONFLICT, f"Nothing is published yet. {happened(outcome.draft.cause)}"
+                ErrorCode.CONFLICT, f"Nothing is published yet. {describe_cause(outcome.draft.cause)}"
             )
-    address, warnings = await save(sheet)
+    address, warnings = await save(form)
     if outcome.status is RebaseStatus.MERGED:
-        warnings = (happened(outcome.draft.cause), *warnings)
+        warnings = (describe_cause(outcome.draft.cause), *warnings)
     try:
-        warnings = (*warnings, *await sheet.publish_files())
+        warnings = (*warnings, *await form.publish_files())
         await drafts.delete(outcome)
     except (DomainError, OSError) as error:
         # A form that came back would publish the text twice.
-        problem = explained(error, request).message
+        problem = explain_error(error, request).message
         warnings = (
             *warnings,
             f"the text is published, but its files may be missing, and its draft stays: {problem}",
         )
-    return leave(request, address, warnings)
+    return leave_editor(request, address, warnings)
 
 
-def _is_by_script(request: web.Request) -> bool:
+def _wants_json(request: web.Request) -> bool:
     return request.headers.get("Accept") == "application/json"
 
 
-def leave(request: web.Request, address: str, warnings: Sequence[str]) -> web.StreamResponse:
+def leave_editor(request: web.Request, address: str, warnings: Sequence[str]) -> web.StreamResponse:
     """Send the browser from an editor to an address, whose view shows the warnings."""
-    redirect = request.app[FACE].saved(request, address, warnings)
-    return web.json_response({"address": address}) if _is_by_script(request) else redirect
+    redirect = request.app[FACE].redirect_with_warnings(request, address, warnings)
+    return web.json_response({"address": address}) if _wants_json(request) else redirect
 
 
-def values_of(item: ItemDetail) -> Mapping[str, str]:
+def item_to_values(item: ItemDetail) -> Mapping[str, str]:
     """Fill the editor with an item."""
     base = " ".join(item.shown)
-    return BLANK | {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
+    return BLANK_VALUES | {
+        "title": item.title,
+        "text": item.text or "",
+        "tags": ", ".join(item.tags),
+        "base": base,
+    }
 
 
 async def has_visual_editor() -> bool:
-    return await asyncio.to_thread(VISUAL_EDITOR.is_file)
+    return await asyncio.to_thread(VISUAL_EDITOR_SCRIPT.is_file)
 
 
-def takes_files(item: ItemDetail) -> bool:
+def can_take_files(item: ItemDetail) -> bool:
     return item.media_type == "text/markdown"

@@ -11,74 +11,77 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.text.passages import QuotableText, Span
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, field
+from pknd.faces.web.face import FACE, form_field
 from pknd.faces.web.pages.linked_texts import CommentLinks
-from pknd.faces.web.pages.threads import Said, Threads, threads
+from pknd.faces.web.pages.threads import ThreadedComment, Threads, build_threads
 from pknd.library.remarks.quotes import to_record_quote
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}/threads", _threads),
-        web.post("/items/{item}/passages", _passages),
-        web.post("/items/{item}/quotable", _quotable),
+        web.get("/items/{item}/threads", _render_threads),
+        web.post("/items/{item}/passages", _locate_passages),
+        web.post("/items/{item}/quotable", _check_quotable),
     ]
 
 
-async def _item(request: web.Request) -> ItemDetail:
+async def _load_item(request: web.Request) -> ItemDetail:
     items = request.app[FACE].library.items
     return await items.show(request.match_info["item"], fetch=False, timeout_s=0, page=1)
 
 
-def _has_other_readers(request: web.Request, item: ItemDetail) -> bool:
+def _has_changed_readers(request: web.Request, item: ItemDetail) -> bool:
     """A page gets a new id with new readers. The editor's forms keep the old one, so they are refused."""
     return item.item != request.match_info["item"]
 
 
-async def _threads(request: web.Request) -> web.StreamResponse:
+async def _render_threads(request: web.Request) -> web.StreamResponse:
     """Render the open threads. Accepting a suggestion changes the text, so those stay on the page."""
-    face, item = request.app[FACE], await _item(request)
-    if _has_other_readers(request, item):
+    face, item = request.app[FACE], await _load_item(request)
+    if _has_changed_readers(request, item):
         return web.Response(content_type="text/html")
-    near, beside = await face.speakers_of(item), dict[str, list[Said]]()
-    shown = (await threads(face, item, near, None)).shown
-    for said in shown:
-        if not said.comment.suggestion and (said.first == said.comment.id or said.first in beside):
-            beside.setdefault(said.first, []).append(said)
+    known_people, comments_by_thread = await face.known_people_for(item), dict[str, list[ThreadedComment]]()
+    shown_comments = (await build_threads(face, item, known_people, None)).shown
+    for thread_comment in shown_comments:
+        if not thread_comment.comment.suggestion and (
+            thread_comment.thread_id == thread_comment.comment.id
+            or thread_comment.thread_id in comments_by_thread
+        ):
+            comments_by_thread.setdefault(thread_comment.thread_id, []).append(thread_comment)
     # The script compares the cards, so their token must stay the same.
-    cards = face.text(
+    cards = face.render_text(
         request,
         "editor/threads.html",
         here=f"/items/{item.item}",
         item=item,
-        near=near,
+        near=known_people,
         answers=False,
-        threads=Threads((), (), (), beside, ()),
-        with_links=await CommentLinks.of(face, item),
+        threads=Threads((), (), (), comments_by_thread, ()),
+        with_links=await CommentLinks.load(face, item),
         stages=await face.network.deliveries.stages_of_page(item),
     )
     return web.Response(text=cards, content_type="text/html")
 
 
-async def _passages(request: web.Request) -> web.StreamResponse:
+async def _locate_passages(request: web.Request) -> web.StreamResponse:
     """Find some threads' passages in a draft's words. The offsets count no white space."""
-    fields, item = await request.app[FACE].form(request), await _item(request)
-    wanted = set(field(fields, "threads").split())
+    fields, item = await request.app[FACE].read_form(request), await _load_item(request)
+    thread_names = set(form_field(fields, "threads").split())
     quotes = {f"thread-{comment.id}": comment.quote for comment in item.comments if comment.quote}
 
-    def find() -> dict[str, Span]:
-        text = QuotableText(field(fields, "words"))
-        spans = {name: text.find(to_record_quote(quotes[name])) for name in wanted & quotes.keys()}
+    def find_spans() -> dict[str, Span]:
+        text = QuotableText(form_field(fields, "words"))
+        spans = {name: text.find(to_record_quote(quotes[name])) for name in thread_names & quotes.keys()}
         return {name: text.to_compact_span(span) for name, span in spans.items() if span}
 
-    return web.json_response(await asyncio.to_thread(find))
+    return web.json_response(await asyncio.to_thread(find_spans))
 
 
-async def _quotable(request: web.Request) -> web.StreamResponse:
+async def _check_quotable(request: web.Request) -> web.StreamResponse:
     """Name the published versions, if they have the selected words. A comment quotes nothing else."""
     face = request.app[FACE]
-    fields, item = await face.form(request), await _item(request)
-    quote, before, after = (field(fields, name) for name in ("quote", "before", "after"))
+    fields, item = await face.read_form(request), await _load_item(request)
+    quote, before, after = (form_field(fields, name) for name in ("quote", "before", "after"))
     try:
         await face.library.remarks.quotes.build_quote(
             item.shown, CommentRequest("", quote=quote, before=before, after=after)
@@ -87,5 +90,5 @@ async def _quotable(request: web.Request) -> web.StreamResponse:
         if error.code not in (ErrorCode.CONFLICT, ErrorCode.BAD_REQUEST):
             raise
         return web.json_response({"base": ""})
-    base = request.match_info["item"] if _has_other_readers(request, item) else " ".join(item.shown)
+    base = request.match_info["item"] if _has_changed_readers(request, item) else " ".join(item.shown)
     return web.json_response({"base": base})

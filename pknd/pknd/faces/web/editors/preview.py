@@ -15,9 +15,9 @@ from pkn_protocol.records.paths import typed_path
 from pkn_protocol.text.conflicts import NAMED_MARKER
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.pending import PendingFile
-from pknd.faces.web.common.words import few
-from pknd.faces.web.face import FACE, Face, field
-from pknd.faces.web.pages.linked_texts import clean, new_pages, with_embeds
+from pknd.faces.web.common.words import summarise_names
+from pknd.faces.web.face import FACE, Face, form_field
+from pknd.faces.web.pages.linked_texts import clean_html, load_embeds, new_page_addresses
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
@@ -39,67 +39,84 @@ class Preview:
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.post("/preview", _preview), web.get("/pending/{key}/content", _pending)]
+    return [web.post("/preview", _show_preview), web.get("/pending/{key}/content", _send_pending_picture)]
 
 
-async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:
+async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:
     """Render the text of a form. The lines of `attached` name the files that only the browser has."""
     ref = values.get("item") or values.get("base")
     item = await face.library.items.show(ref, fetch=False, timeout_s=0) if ref else None
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
-    is_named = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
-    marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
-    markup = await face.renderer.render_text(marked, media_type, values.get("title", ""))
-    to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
-    draft = await face.library.items.links.resolve_draft(text, to=to, folder=folder, item=ref or "")
-    links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))
+    has_named_conflicts = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
+    escaped_text = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if has_named_conflicts else text
+    markup = await face.renderer.render_text(escaped_text, media_type, values.get("title", ""))
+    audience, folder = (
+        (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
+    )
+    draft_links = await face.library.items.links.resolve_draft(
+        text, to=audience, folder=folder, item=ref or ""
+    )
+    links = Links(
+        draft_links.linked,
+        draft_links.targets,
+        new_page_addresses(draft_links.missing, audience, typed_path(folder)),
+    )
     warnings: list[str] = []
     warnings += await face.library.items.mentions.check_unsaved(text, values.get("to", ""), item=ref or "")
-    pending = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
-    pending |= {file.name: file.key for file in files}
+    pending_keys = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
+    pending_keys |= {file.name: file.key for file in files}
 
-    def find(href: str) -> str | None:
-        key = pending.get(unquote(href.strip("[]").partition("|")[0]))
+    def resolve_link(href: str) -> str | None:
+        key = pending_keys.get(unquote(href.strip("[]").partition("|")[0]))
         return links.find_url(href) if key is None else f"/pending/{key}"
 
-    def clean_part(part: str, its: Links) -> str:
-        return clean(part, its, find if its is links else None)
+    def clean_part(part: str, part_links: Links) -> str:
+        return clean_html(part, part_links, resolve_link if part_links is links else None)
 
-    warnings += await asyncio.to_thread(_of_missing_pictures, markup, links, find)
-    shown = await with_embeds(face, RenderedText(item.item if item else "", "", markup, links), to)
-    return Preview(await asyncio.to_thread(assemble_html, shown, clean_part), [*draft.warnings, *warnings])
-
-
-def _of_missing_pictures(markup: str, links: Links, find: LinkResolver) -> list[str]:
-    """Warn of pictures that the text names, and that are neither attached nor in the collection."""
-    sources = (unescape(one[1]) for one in IMG_TAG.finditer(links.rewrite_html(markup)))
-    missing = (
-        one
-        for one in sources
-        if not one.startswith(DIAGRAM_URL_PREFIX) and name_in_link(one) and not find(one)
+    warnings += await asyncio.to_thread(_warn_of_missing_pictures, markup, links, resolve_link)
+    text_with_embeds = await load_embeds(
+        face, RenderedText(item.item if item else "", "", markup, links), audience
     )
-    names = [f'"{unquote(one.strip("[]").partition("|")[0])}"' for one in dict.fromkeys(missing)]
-    return [f"readers will not see {few(names)}; attach the file, or correct its path"] if names else []
+    return Preview(
+        await asyncio.to_thread(assemble_html, text_with_embeds, clean_part),
+        [*draft_links.warnings, *warnings],
+    )
 
 
-async def _preview(request: web.Request) -> web.StreamResponse:
+def _warn_of_missing_pictures(markup: str, links: Links, resolve_link: LinkResolver) -> list[str]:
+    """Warn of pictures that the text names, and that are neither attached nor in the collection."""
+    sources = (unescape(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup)))
+    missing = (
+        source
+        for source in sources
+        if not source.startswith(DIAGRAM_URL_PREFIX) and name_in_link(source) and not resolve_link(source)
+    )
+    names = [f'"{unquote(source.strip("[]").partition("|")[0])}"' for source in dict.fromkeys(missing)]
+    return (
+        [f"readers will not see {summarise_names(names)}; attach the file, or correct its path"]
+        if names
+        else []
+    )
+
+
+async def _show_preview(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    kept = (face.pending.get(str(one).partition("/")[0]) for one in fields.getall("kept", []))
-    values, files = {name: field(fields, name) for name in fields}, [*filter(None, kept)]
+    fields = await face.read_form(request)
+    kept_files = (face.pending_files.get(str(value).partition("/")[0]) for value in fields.getall("kept", []))
+    values, files = {name: form_field(fields, name) for name in fields}, [*filter(None, kept_files)]
     if "part" in fields:
         # The visual editor asks for the parts that it cannot draw, such as diagrams and embedded pages.
-        parts = [str(one).replace("\r\n", "\n") for one in fields.getall("part")[:_MAX_PARTS]]
-        shown = [await preview_of(face, values | {"text": one, "title": ""}, files) for one in parts]
-        return web.json_response([str(one.text) for one in shown])
-    preview = await preview_of(face, values, files)
+        parts = [str(part).replace("\r\n", "\n") for part in fields.getall("part")[:_MAX_PARTS]]
+        previews = [await render_preview(face, values | {"text": part, "title": ""}, files) for part in parts]
+        return web.json_response([str(part_preview.text) for part_preview in previews])
+    preview = await render_preview(face, values, files)
     return face.render(request, "editor/preview.html", preview=preview)
 
 
-async def _pending(request: web.Request) -> web.StreamResponse:
+async def _send_pending_picture(request: web.Request) -> web.StreamResponse:
     """Send a picture that waits for its form."""
-    file = request.app[FACE].pending.get(request.match_info["key"])
+    file = request.app[FACE].pending_files.get(request.match_info["key"])
     if file is None or (media_type := media_type_for(file.path.name) or "") not in PICTURE_TYPES:
         raise web.HTTPNotFound
     policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox"

@@ -16,9 +16,9 @@ from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import TreeView, folder_meant, tree_around
-from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive
+from pknd.faces.web.common.trees import TreeView, load_item_tree, resolve_typed_folder
+from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.own_circles import PRIVATE
 
@@ -28,48 +28,48 @@ _WAIT_SECONDS = 1.0
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/import", _choose),
-        web.post("/import", _receive),
-        web.get("/import/{key}", _show),
-        web.post("/import/{key}", _decide),
+        web.get("/import", _show_file_chooser),
+        web.post("/import", _receive_upload),
+        web.get("/import/{key}", _show_upload),
+        web.post("/import/{key}", _handle_decision),
     ]
 
 
-async def _tree(face: Face, circle: str | None, path: str) -> TreeView:
-    near = await face.speakers()
-    author = None if circle or near.me is None else near.me.id
-    wanted = TreeRequest(circle, author, path, limit=TreeView.rows)
-    return TreeView(await face.library.collections.branch(wanted), near)
+async def _load_tree(face: Face, circle: str | None, path: str) -> TreeView:
+    known_people = await face.known_people()
+    author = None if circle or known_people.me is None else known_people.me.id
+    tree_request = TreeRequest(circle, author, path, limit=TreeView.row_limit)
+    return TreeView(await face.library.collections.branch(tree_request), known_people)
 
 
-async def _target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
+async def _find_target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
     """Find the folder that the address names, and the file that is to get a new version."""
     face, query, item, tree = request.app[FACE], request.query, None, None
     if ref := query.get("item"):
         item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
-        tree = await tree_around(face, item, await face.speakers())
-    tree = tree or await _tree(face, query.get("circle") or None, query.get("path", TOP))
+        tree = await load_item_tree(face, item, await face.known_people())
+    tree = tree or await _load_tree(face, query.get("circle") or None, query.get("path", TOP))
     if tree.circle and not tree.is_writable:
         message = f"you are a reader in {tree.circle}, so you cannot import there"
         raise DomainError(ErrorCode.NOT_YOURS, message, "ask an admin to make you a writer")
     return tree, item
 
 
-async def _choose(request: web.Request) -> web.StreamResponse:
-    tree, item = await _target(request)
+async def _show_file_chooser(request: web.Request) -> web.StreamResponse:
+    tree, item = await _find_target(request)
     return request.app[FACE].render(
         request, "import/choose.html", tree=tree, item=item, most_files=MAX_FILES, most_bytes=MAX_BYTES
     )
 
 
-async def _receive(request: web.Request) -> web.StreamResponse:
+async def _receive_upload(request: web.Request) -> web.StreamResponse:
     face, uploads = request.app[FACE], request.app[UPLOADS]
-    tree, item = await _target(request)
-    folder, top = await receive(request)
-    inner = await asyncio.to_thread(lambda: [one for one in top if one.is_dir()])
+    tree, item = await _find_target(request)
+    folder, top_paths = await receive_upload(request)
+    top_folders = await asyncio.to_thread(lambda: [path for path in top_paths if path.is_dir()])
     # Files are named one by one, since only then is an export recognised.
-    paths = [folder] if inner and len(top) > 1 else top
-    wanted = ImportRequest(
+    paths = [folder] if top_folders and len(top_paths) > 1 else top_paths
+    import_request = ImportRequest(
         tuple(map(str, paths)),
         tree.circle or PRIVATE,
         dry_run=True,
@@ -78,99 +78,120 @@ async def _receive(request: web.Request) -> web.StreamResponse:
         folder=tree.folder.path[1:] or None,
         folder_names=True,
     )
-    key = await uploads.add(upload := Upload(folder, wanted, tree.circle))
-    upload.lacks_hidden_files = bool(inner) and _is_webkit(request.headers.get("User-Agent", ""))
-    if item is not None and not inner and len(top) == 1:
+    key = await uploads.add(upload := Upload(folder, import_request, tree.circle))
+    upload.lacks_hidden_files = bool(top_folders) and _is_webkit(request.headers.get("User-Agent", ""))
+    if item is not None and not top_folders and len(top_paths) == 1:
         upload.item = item.item
-        return go_to(f"/import/{key}")
+        return redirect_to(f"/import/{key}")
     # The first folder of an empty tree is the wiki itself.
-    if paths == inner and tree.levels[0].children:
-        into = await face.transfer.work.uploads.choose_destination(
-            inner[0], tree.circle or PRIVATE, tree.folder.path
+    if paths == top_folders and tree.levels[0].children:
+        target_folder = await face.transfer.work.uploads.choose_destination(
+            top_folders[0], tree.circle or PRIVATE, tree.folder.path
         )
-        wanted = replace(wanted, folder=into[1:] or None)
-    uploads.run(key, wanted, request)
-    return go_to(f"/import/{key}")
+        import_request = replace(import_request, folder=target_folder[1:] or None)
+    uploads.start_import(key, import_request, request)
+    return redirect_to(f"/import/{key}")
 
 
-def _is_webkit(agent: str) -> bool:
+def _is_webkit(user_agent: str) -> bool:
     """Recognise Safari and the other browsers on its engine. Chrome only claims to be one."""
-    return "AppleWebKit/" in agent and "Chrome/" not in agent
+    return "AppleWebKit/" in user_agent and "Chrome/" not in user_agent
 
 
-async def _show(request: web.Request, status: int = 200, refusal: DomainError | None = None) -> web.Response:
+async def _show_upload(
+    request: web.Request, status: int = 200, refusal: DomainError | None = None
+) -> web.Response:
     face, upload = request.app[FACE], request.app[UPLOADS][request.match_info["key"]]
-    if upload.work is not None:
-        await asyncio.wait([upload.work], timeout=_WAIT_SECONDS)
-    wanted, item, name = upload.request, None, PurePath(upload.request.paths[0]).name
+    if upload.task is not None:
+        await asyncio.wait([upload.task], timeout=_WAIT_SECONDS)
+    import_request, item, name = upload.request, None, PurePath(upload.request.paths[0]).name
     if upload.item is not None:
         item = await face.library.items.show(upload.item, fetch=False, timeout_s=0, related=False)
     return face.render(
         request,
         "import/upload.html" if item is None else "import/version.html",
         status=status,
-        tree=await _tree(face, upload.circle, checked_optional_folder(wanted.folder) or TOP),
+        tree=await _load_tree(face, upload.circle, checked_optional_folder(import_request.folder) or TOP),
         item=item,
         upload=upload,
-        refusal=refusal or upload.trouble,
-        name=name if len(wanted.paths) == 1 and name != upload.folder.name else "",
-        obstacle=item and _obstacle(item, name),
+        refusal=refusal or upload.error,
+        name=name if len(import_request.paths) == 1 and name != upload.folder.name else "",
+        obstacle=item and _replacement_problem(item, name),
         hidden_path=f"{upload.folder}{os.sep}",
     )
 
 
-async def _decide(request: web.Request) -> web.StreamResponse:
+async def _handle_decision(request: web.Request) -> web.StreamResponse:
     face, uploads, key = request.app[FACE], request.app[UPLOADS], request.match_info["key"]
-    fields = await face.form(request)
-    upload, act = uploads[key], field(fields, "do")
-    before = upload.request
-    if not before.dry_run:
+    fields = await face.read_form(request)
+    upload, action = uploads[key], form_field(fields, "do")
+    planned_request = upload.request
+    if not planned_request.dry_run:
         # The button was pressed twice.
-        return go_to(request.path)
-    if act == "cancel":
+        return redirect_to(request.path)
+    if action == "cancel":
         await uploads.discard(key)
-        back = f"/items/{upload.item}" if upload.item else (await _tree(face, upload.circle, TOP)).address()
-        return go_to(back)
+        return_address = (
+            f"/items/{upload.item}" if upload.item else (await _load_tree(face, upload.circle, TOP)).address()
+        )
+        return redirect_to(return_address)
     try:
-        if act == "version" and upload.item is not None:
-            return await _new_version(request, key, upload.item)
-        typed = await folder_meant(face, upload.circle, field(fields, "into").strip())
-        into = checked_optional_folder(typed or None) if "into" in fields else before.folder
-        if (into or "").strip("/") != (before.folder or ""):
-            upload.names_folder = not (await _tree(face, upload.circle, into or TOP)).folder.children
+        if action == "version" and upload.item is not None:
+            return await _publish_new_version(request, key, upload.item)
+        typed_folder = await resolve_typed_folder(face, upload.circle, form_field(fields, "into").strip())
+        target_folder = (
+            checked_optional_folder(typed_folder or None) if "into" in fields else planned_request.folder
+        )
+        if (target_folder or "").strip("/") != (planned_request.folder or ""):
+            upload.has_new_folder_name = not (
+                await _load_tree(face, upload.circle, target_folder or TOP)
+            ).folder.children
     except DomainError as error:
-        return await _show(request, 422, error)
+        return await _show_upload(request, 422, error)
     if not upload.is_busy:
-        former = tuple(one if "://" in one else f"https://{one}" for one in field(fields, "former").split())
-        wanted = replace(before, folder=(into or "").strip("/") or None, former_addresses=former)
+        former_addresses = tuple(
+            address if "://" in address else f"https://{address}"
+            for address in form_field(fields, "former").split()
+        )
+        import_request = replace(
+            planned_request,
+            folder=(target_folder or "").strip("/") or None,
+            former_addresses=former_addresses,
+        )
         # Another folder has other namesakes, so it needs its own plan.
-        if act == "import" and upload.summary is not None and wanted.folder == before.folder:
-            continues, widen = field(fields, "continue") == "yes", bool(field(fields, "widen"))
-            wanted = replace(wanted, dry_run=False, continues=continues, widen=widen)
-        upload.item, upload.is_held_back = None, act == "import" and wanted.dry_run
-        uploads.run(key, wanted, request)
-    return go_to(request.path)
+        if (
+            action == "import"
+            and upload.summary is not None
+            and import_request.folder == planned_request.folder
+        ):
+            continues, widen = form_field(fields, "continue") == "yes", bool(form_field(fields, "widen"))
+            import_request = replace(import_request, dry_run=False, continues=continues, widen=widen)
+        upload.item, upload.was_replanned = None, action == "import" and import_request.dry_run
+        uploads.start_import(key, import_request, request)
+    return redirect_to(request.path)
 
 
-async def _new_version(request: web.Request, key: str, ref: str) -> web.Response:
+async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.Response:
     face, uploads = request.app[FACE], request.app[UPLOADS]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     [path] = uploads[key].request.paths
-    if _obstacle(item, Path(path).name):
-        return await _show(request, 422)
+    if _replacement_problem(item, Path(path).name):
+        return await _show_upload(request, 422)
     published = await face.library.items.edit(ref, EditRequest(path=path, title=item.title, tags=item.tags))
     await uploads.discard(key)
-    return face.saved(
+    return face.redirect_with_warnings(
         request, f"/items/{quote(published.item)}", ("the new version is saved", *published.warnings)
     )
 
 
-def _obstacle(item: ItemDetail, name: str) -> str | None:
+def _replacement_problem(item: ItemDetail, name: str) -> str | None:
     """Say why an uploaded file cannot be an item's next version."""
     if item.kind != "file" or item.trashed:
         return "Only a file outside of the trash can be replaced."
     if item.editing != DIRECTLY:
         return "Only the person who added a file, or an admin of its team, can replace it."
     # A file keeps its name, so another format would open in the wrong program.
-    old, new = (PurePath(one).suffix.lower().replace("jpeg", "jpg") for one in (item.name or name, name))
-    return None if old == new else "It has another format."
+    old_suffix, new_suffix = (
+        PurePath(file_name).suffix.lower().replace("jpeg", "jpg") for file_name in (item.name or name, name)
+    )
+    return None if old_suffix == new_suffix else "It has another format."

@@ -27,116 +27,138 @@ from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKep
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.usual_readers import usual_readers
-from pknd.faces.web.editors.draft_forms import typed_tags
-from pknd.faces.web.face import FACE, Face, field, go_to, number
+from pknd.faces.web.common.usual_readers import choose_default_readers
+from pknd.faces.web.editors.draft_forms import parse_tags
+from pknd.faces.web.face import FACE, Face, form_field, query_number, redirect_to
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]
 _View = Callable[..., Awaitable[web.Response]]
-_Act = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
-_AUDIENCES = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
-_LISTED = 30
+_FormAction = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
+_AUDIENCE_LABELS = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
+_PAGE_LENGTH = 30
 _MAX_DIGITS = 9
 
 
 def routes() -> list[web.RouteDef]:
     # Addresses below /feeds/ are those of served feeds, which need no cookie.
     return [
-        web.get("/bookmarks", _bookmarks),
-        web.post("/bookmarks", _form(_bookmarks, keep=_keep)),
-        web.get("/feeds", _feeds),
-        web.post("/feeds", _form(_feeds, add=_add_feed, refresh=_refresh, remove=_remove_feed)),
-        web.get("/entries", _entries),
-        web.post("/entries", _mark_entries),
-        web.get("/feeds.opml", _opml),
-        web.post("/items/{item}/download", _download),
-        web.get("/folders", _folders),
+        web.get("/bookmarks", _show_bookmarks),
+        web.post("/bookmarks", _form_handler(_show_bookmarks, keep=_add_bookmark)),
+        web.get("/feeds", _show_feeds),
         web.post(
-            "/folders", _form(_folders, plan=_plan, follow=_follow, share=_share_kept, unfollow=_unfollow)
+            "/feeds", _form_handler(_show_feeds, add=_add_feed, refresh=_refresh_feeds, remove=_remove_feed)
+        ),
+        web.get("/entries", _show_feed_entries),
+        web.post("/entries", _mark_entries_seen),
+        web.get("/feeds.opml", _export_opml),
+        web.post("/items/{item}/download", _download_media),
+        web.get("/folders", _show_folders),
+        web.post(
+            "/folders",
+            _form_handler(
+                _show_folders,
+                plan=_plan_folder,
+                follow=_follow_folder,
+                share=_share_kept_back,
+                unfollow=_unfollow_folder,
+            ),
         ),
     ]
 
 
-def _form(view: _View, **acts: _Act) -> Callable[[web.Request], Awaitable[web.Response]]:
+def _form_handler(view: _View, **actions: _FormAction) -> Callable[[web.Request], Awaitable[web.Response]]:
     """Handle the forms of a view. It then shows the outcome, or the trouble beside what was typed."""
 
     async def handle(request: web.Request) -> web.Response:
         face = request.app[FACE]
-        fields = await face.form(request)
-        act = acts.get(field(fields, "do"))
-        if act is None:
+        fields = await face.read_form(request)
+        action = actions.get(form_field(fields, "do"))
+        if action is None:
             raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say what to do")
         try:
-            outcome = await act(face, fields)
+            outcome = await action(face, fields)
         except DomainError as error:
             return await view(request, status=422, trouble=error, typed=fields)
-        return await view(request, **outcome) if outcome else go_to(request.path)
+        return await view(request, **outcome) if outcome else redirect_to(request.path)
 
     return handle
 
 
-async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
+async def _show_bookmarks(request: web.Request, **context: Any) -> web.Response:
     face, query = request.app[FACE], request.query
     tag, offset = query.get("tag", ""), query.get("from", "")[:_MAX_DIGITS]
-    wanted = BookmarkFilter(
+    bookmark_filter = BookmarkFilter(
         tags=(tag,) if tag else (),
         popular=bool(query.get("popular")),
-        limit=_LISTED,
+        limit=_PAGE_LENGTH,
         offset=int(offset) if offset.isdecimal() else 0,
     )
-    told |= await _audiences(request)
+    context |= await _audience_context(request)
     if "url" in query and request.method == "GET":
         # Any site can fill this in. As a quotation its words cannot name readers by front matter.
         note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
-        told["typed"] = {name: query.get(name, "") for name in ("url", "title", "replace")} | {"note": note}
-    found = await face.library.items.bookmarks(wanted)
-    return face.render(request, "bookmarks.html", found=found, wanted=wanted, near=await face.near(), **told)
-
-
-async def _keep(face: Face, fields: _Fields) -> dict[str, object]:
-    url = field(fields, "url").strip()
-    wanted = PublishRequest(
-        url=url if "://" in url else f"https://{url}",
-        title=field(fields, "title").strip() or None,
-        text=field(fields, "note").strip() or None,
-        tags=typed_tags(field(fields, "tags")),
-        audience=field(fields, "to") or None,
-        replace_page=bool(field(fields, "replace")),
-        fetch=not field(fields, "offline"),
-        widen=bool(field(fields, "widen")),
+        context["typed"] = {name: query.get(name, "") for name in ("url", "title", "replace")} | {
+            "note": note
+        }
+    bookmarks = await face.library.items.bookmarks(bookmark_filter)
+    return face.render(
+        request,
+        "bookmarks.html",
+        found=bookmarks,
+        wanted=bookmark_filter,
+        near=await face.known_people_with_counts(),
+        **context,
     )
-    return {"kept": await face.library.items.publish(wanted)}
 
 
-async def _feeds(request: web.Request, **told: Any) -> web.Response:
+async def _add_bookmark(face: Face, fields: _Fields) -> dict[str, object]:
+    url = form_field(fields, "url").strip()
+    publish_request = PublishRequest(
+        url=url if "://" in url else f"https://{url}",
+        title=form_field(fields, "title").strip() or None,
+        text=form_field(fields, "note").strip() or None,
+        tags=parse_tags(form_field(fields, "tags")),
+        audience=form_field(fields, "to") or None,
+        replace_page=bool(form_field(fields, "replace")),
+        fetch=not form_field(fields, "offline"),
+        widen=bool(form_field(fields, "widen")),
+    )
+    return {"kept": await face.library.items.publish(publish_request)}
+
+
+async def _show_feeds(request: web.Request, **context: Any) -> web.Response:
     face = request.app[FACE]
-    return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.list_feeds()).feeds, **told)
+    return face.render(request, "feeds.html", feeds=(await face.transfer.feeds.list_feeds()).feeds, **context)
 
 
-async def _entries(request: web.Request) -> web.Response:
+async def _show_feed_entries(request: web.Request) -> web.Response:
     face, query = request.app[FACE], request.query
-    wanted = EntryFilter(query.get("feed") or None, bool(query.get("unread")), _LISTED, number(query, "from"))
-    found, feeds = (
-        await face.transfer.feeds.list_entries(wanted),
+    entry_filter = EntryFilter(
+        query.get("feed") or None, bool(query.get("unread")), _PAGE_LENGTH, query_number(query, "from")
+    )
+    entries, feeds = (
+        await face.transfer.feeds.list_entries(entry_filter),
         (await face.transfer.feeds.list_feeds()).feeds,
     )
-    feed = next((one for one in feeds if str(one.number) == wanted.feed), None)
-    return face.render(request, "entries.html", found=found, wanted=wanted, feed=feed)
+    feed = next((candidate for candidate in feeds if str(candidate.number) == entry_filter.feed), None)
+    return face.render(request, "entries.html", found=entries, wanted=entry_filter, feed=feed)
 
 
-async def _mark_entries(request: web.Request) -> web.Response:
+async def _mark_entries_seen(request: web.Request) -> web.Response:
     face = request.app[FACE]
-    fields = await face.form(request)
-    items = None if field(fields, "all") else tuple(field(fields, "items").split())
+    fields = await face.read_form(request)
+    items = None if form_field(fields, "all") else tuple(form_field(fields, "items").split())
     await face.transfer.feeds.mark_seen(SeenEntries(request.query.get("feed"), items))
-    return go_to(request.path_qs)
+    return redirect_to(request.path_qs)
 
 
 async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
-    tags, file = typed_tags(field(fields, "tags")), fields.get("list")
+    tags, file = parse_tags(form_field(fields, "tags")), fields.get("list")
     if not isinstance(file, web.FileField):
-        return {"added": await face.transfer.feeds.add(AddFeedRequest(field(fields, "address"), tags=tags))}
+        return {
+            "added": await face.transfer.feeds.add(AddFeedRequest(form_field(fields, "address"), tags=tags))
+        }
     with TemporaryDirectory(prefix="pkn-upload-") as folder:
         copy = Path(folder, "feeds.opml")
         await asyncio.to_thread(lambda: copy.write_bytes(file.file.read()))
@@ -148,107 +170,116 @@ async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
             ) from error
 
 
-async def _refresh(face: Face, fields: _Fields) -> dict[str, object]:
-    feed = field(fields, "feed")
+async def _refresh_feeds(face: Face, fields: _Fields) -> dict[str, object]:
+    feed = form_field(fields, "feed")
     return {
-        "refreshed": await _summary(face.transfer.feeds.refresh(RefreshFeedsRequest((feed,) if feed else ())))
+        "refreshed": await _await_summary(
+            face.transfer.feeds.refresh(RefreshFeedsRequest((feed,) if feed else ()))
+        )
     }
 
 
 async def _remove_feed(face: Face, fields: _Fields) -> dict[str, object]:
-    await face.transfer.feeds.remove(field(fields, "feed"), entries=bool(field(fields, "entries")))
+    await face.transfer.feeds.remove(form_field(fields, "feed"), entries=bool(form_field(fields, "entries")))
     return {}
 
 
-async def _opml(request: web.Request) -> web.Response:
-    listed = await request.app[FACE].transfer.feeds.export_opml()
+async def _export_opml(request: web.Request) -> web.Response:
+    exported = await request.app[FACE].transfer.feeds.export_opml()
     return web.Response(
-        text=listed.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
+        text=exported.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
     )
 
 
-async def _download(request: web.Request) -> web.Response:
+async def _download_media(request: web.Request) -> web.Response:
     face = request.app[FACE]
-    fields, entry = await face.form(request), request.match_info["item"]
-    number = field(fields, "number")[:_MAX_DIGITS]
-    wanted = DownloadRequest(entry, int(number) if number.isdecimal() else 1, "transcript" in fields)
-    done = await _summary(face.transfer.feeds.download(wanted))
+    fields, entry = await face.read_form(request), request.match_info["item"]
+    number = form_field(fields, "number")[:_MAX_DIGITS]
+    download_request = DownloadRequest(
+        entry, int(number) if number.isdecimal() else 1, "transcript" in fields
+    )
+    downloaded = await _await_summary(face.transfer.feeds.download(download_request))
     # A recording or transcript leads on to its episode.
-    address = f"/items/{done.item}"
+    address = f"/items/{downloaded.item}"
     return (
-        face.saved(request, f"/items/{quote(entry, safe='')}", done.warnings)
-        if done.warnings
-        else go_to(address)
+        face.redirect_with_warnings(request, f"/items/{quote(entry, safe='')}", downloaded.warnings)
+        if downloaded.warnings
+        else redirect_to(address)
     )
 
 
-async def _folders(request: web.Request, **told: Any) -> web.Response:
+async def _show_folders(request: web.Request, **context: Any) -> web.Response:
     face = request.app[FACE]
-    told |= await _audiences(request)
+    context |= await _audience_context(request)
     # Its plan is shown first, so a folder may start from the only team also where a text would not.
-    if len(circles := set(await _circles(face)) - face.pairs().keys()) == 1:
-        told["preselected"] = circles.pop()
+    if len(circles := set(await _writable_circle_names(face)) - face.teams_of_two().keys()) == 1:
+        context["preselected"] = circles.pop()
     return face.render(
-        request, "folders.html", folders=(await face.transfer.folders.list_folders()).folders, **told
+        request, "folders.html", folders=(await face.transfer.folders.list_folders()).folders, **context
     )
 
 
-async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
+async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
     """Show who would get which file, before anything is shared."""
-    path = await asyncio.to_thread(_folder, fields)
-    known = await _followed(face, path)
-    if not field(fields, "to") and known is not None:
+    path = await asyncio.to_thread(_read_folder_path, fields)
+    followed = await _find_followed_folder(face, path)
+    if not form_field(fields, "to") and followed is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "this folder is followed already", "choose its readers to change them"
         )
-    wanted = ImportRequest(
+    import_request = ImportRequest(
         (path,),
-        field(fields, "to") or None,
+        form_field(fields, "to") or None,
         dry_run=True,
         widen=True,
-        pages=await _is_for_circle(face, fields) if known is None else known.pages,
-        folder=field(fields, "into") or None,
+        pages=await _is_for_circle(face, fields) if followed is None else followed.pages,
+        folder=form_field(fields, "into") or None,
         as_followed=True,
     )
-    return {"plan": await _summary(face.transfer.work.import_paths(wanted)), "planned": wanted}
+    return {
+        "plan": await _await_summary(face.transfer.work.import_paths(import_request)),
+        "planned": import_request,
+    }
 
 
-async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
-    path = await asyncio.to_thread(_folder, fields)
-    is_new_wiki = await _followed(face, path) is None and await _is_for_circle(face, fields)
-    wanted = FollowRequest(
+async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
+    path = await asyncio.to_thread(_read_folder_path, fields)
+    is_new_wiki = await _find_followed_folder(face, path) is None and await _is_for_circle(face, fields)
+    follow_request = FollowRequest(
         path,
-        field(fields, "to") or None,
-        pages={"page": True, "note": False}.get(field(fields, "kind"), is_new_wiki or None),
-        widen=bool(field(fields, "widen")),
-        folder=field(fields, "into") or None,
-        folder_names={"yes": True, "no": False}.get(field(fields, "names")),
-        continues=field(fields, "continue") == "yes",
+        form_field(fields, "to") or None,
+        pages={"page": True, "note": False}.get(form_field(fields, "kind"), is_new_wiki or None),
+        widen=bool(form_field(fields, "widen")),
+        folder=form_field(fields, "into") or None,
+        folder_names={"yes": True, "no": False}.get(form_field(fields, "names")),
+        continues=form_field(fields, "continue") == "yes",
     )
-    return {"followed": await _summary(face.transfer.folders.follow(wanted))}
+    return {"followed": await _await_summary(face.transfer.folders.follow(follow_request))}
 
 
-async def _share_kept(face: Face, fields: _Fields) -> dict[str, object]:
+async def _share_kept_back(face: Face, fields: _Fields) -> dict[str, object]:
     # As JSON, since a form changes the line ends in a name.
     try:
-        files = tuple(str(json.loads(field(fields, name))) for name in fields if name.startswith("file-"))
+        files = tuple(
+            str(json.loads(form_field(fields, name))) for name in fields if name.startswith("file-")
+        )
     except ValueError:
         files = ()
     if not files:
         raise DomainError(ErrorCode.BAD_REQUEST, "no file is chosen", "tick the files that you want to share")
-    wanted = ShareKeptRequest(field(fields, "path"), files)
-    return {"followed": await _summary(face.transfer.folders.share_kept(wanted))}
+    share_request = ShareKeptRequest(form_field(fields, "path"), files)
+    return {"followed": await _await_summary(face.transfer.folders.share_kept(share_request))}
 
 
-async def _unfollow(face: Face, fields: _Fields) -> dict[str, object]:
-    await face.transfer.folders.unfollow(field(fields, "folder"))
+async def _unfollow_folder(face: Face, fields: _Fields) -> dict[str, object]:
+    await face.transfer.folders.unfollow(form_field(fields, "folder"))
     return {}
 
 
-def _folder(fields: _Fields) -> str:
+def _read_folder_path(fields: _Fields) -> str:
     # Explorer's "Copy as path" adds quotes.
     # Unlike pathlib's, these raise nothing for an unknown user or an overlong name.
-    path = os.path.expanduser(field(fields, "path").strip().strip('"'))  # noqa: PTH111
+    path = os.path.expanduser(form_field(fields, "path").strip().strip('"'))  # noqa: PTH111
     if not (Path(path).is_absolute() and os.path.isdir(path)):  # noqa: PTH112
         raise DomainError(
             ErrorCode.BAD_REQUEST, f'there is no folder "{path}"', "give its whole path, such as ~/notes"
@@ -256,35 +287,37 @@ def _folder(fields: _Fields) -> str:
     return os.path.realpath(path)
 
 
-async def _followed(face: Face, path: str) -> FollowedFolder | None:
+async def _find_followed_folder(face: Face, path: str) -> FollowedFolder | None:
     return next(
-        (one for one in (await face.transfer.folders.list_folders()).folders if one.path == path), None
+        (folder for folder in (await face.transfer.folders.list_folders()).folders if folder.path == path),
+        None,
     )
 
 
 async def _is_for_circle(face: Face, fields: _Fields) -> bool:
-    to = field(fields, "to") or (await face.social.settings.setting("default_audience")).value
-    return to not in _AUDIENCES
+    audience = form_field(fields, "to") or (await face.social.settings.setting("default_audience")).value
+    return audience not in _AUDIENCE_LABELS
 
 
-async def _circles(face: Face) -> list[str]:
-    return [one.name for one in await face.writable_circles()]
+async def _writable_circle_names(face: Face) -> list[str]:
+    return [circle.name for circle in await face.writable_circles()]
 
 
-async def _audiences(request: web.Request) -> dict[str, object]:
+async def _audience_context(request: web.Request) -> dict[str, object]:
     face = request.app[FACE]
-    usual, first = (
+    default_audience, preselected = (
         (await face.social.settings.setting("default_audience")).value,
-        await usual_readers(request),
+        await choose_default_readers(request),
     )
     return {
-        "audiences": _AUDIENCES | {name: f"The team {name}" for name in await _circles(face)},
-        "usual": usual,
-        "preselected": "" if first == usual else first,
+        "audiences": _AUDIENCE_LABELS
+        | {name: f"The team {name}" for name in await _writable_circle_names(face)},
+        "usual": default_audience,
+        "preselected": "" if preselected == default_audience else preselected,
     }
 
 
-async def _summary(steps: AsyncGenerator[Progress | _T, None]) -> _T:
+async def _await_summary(steps: AsyncGenerator[Progress | _T, None]) -> _T:
     async with aclosing(steps):
         [summary] = [step async for step in steps if not isinstance(step, Progress)]
     return summary

@@ -20,8 +20,8 @@ from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.base.threads import over
-from pknd.faces.control.replies import CLOSE_SECONDS, explained
-from pknd.faces.web.common.large_files import DAMAGED, form_start, not_whole
+from pknd.faces.control.replies import SHUTDOWN_SECONDS, explain_error
+from pknd.faces.web.common.large_files import DAMAGED_FORM_ERRORS, incomplete_upload_error, read_form_start
 from pknd.faces.web.face import FACE, Face
 from pknd.library.publishing.uploads import safe_file_name
 from pknd.storage.store.records.folder_names import readable_name
@@ -30,8 +30,8 @@ MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
 """More belongs to `pkn import`, which needs no copy."""
 _MAX_FOLDER_DEPTH = 40
 _MAX_IDLE_UPLOADS = 8
-_KEPT_SECONDS = 3600.0
-_CHUNK_BYTES, _CHECKED_BYTES = 256 * 1024, 16 * 1024 * 1024
+_EXPIRY_SECONDS = 3600.0
+_CHUNK_BYTES, _SPACE_CHECK_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The free room is checked again after the second."""
 _FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
 """As browsers write it (HTML, 4.10.21.8). aiohttp finds no name there if it has two semicolons."""
@@ -49,19 +49,19 @@ class Upload:
     item: str | None = None
     lacks_hidden_files: bool = False
     """The browser has left out the files of a folder whose names begin with a dot."""
-    is_held_back: bool = False
+    was_replanned: bool = False
     """The user asked for the import, and got the plan for another folder first."""
-    names_folder: bool = False
+    has_new_folder_name: bool = False
     """The user has typed the name of a new folder."""
-    work: asyncio.Task[None] | None = None
+    task: asyncio.Task[None] | None = None
     progress: Progress | None = None
     summary: ImportSummary | None = None
-    trouble: ErrorBody | None = None
+    error: ErrorBody | None = None
     expiry: asyncio.TimerHandle | None = None
 
     @property
     def is_busy(self) -> bool:
-        return self.work is not None and not self.work.done()
+        return self.task is not None and not self.task.done()
 
     @property
     def is_importing(self) -> bool:
@@ -73,69 +73,73 @@ class Uploads:
 
     def __init__(self, face: Face) -> None:
         self._face = face
-        self._held: dict[str, Upload] = {}
+        self._uploads: dict[str, Upload] = {}
         self._tasks = Tasks()
 
     def __getitem__(self, key: str) -> Upload:
-        if key not in self._held:
+        if key not in self._uploads:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "these files are no longer here", "drop them again")
-        return self._held[key]
+        return self._uploads[key]
 
     async def add(self, upload: Upload) -> str:
         key = self._face.random_bytes(8).hex()
-        idle = [name for name, one in self._held.items() if not one.is_importing]
-        self._held[key] = upload
+        idle_keys = [other_key for other_key, other in self._uploads.items() if not other.is_importing]
+        self._uploads[key] = upload
         self._expire_later(key)
-        for name in idle[: 1 - _MAX_IDLE_UPLOADS]:
-            await self.discard(name)
+        for other_key in idle_keys[: 1 - _MAX_IDLE_UPLOADS]:
+            await self.discard(other_key)
         return key
 
-    def run(self, key: str, wanted: ImportRequest, request: web.Request) -> None:
+    def start_import(self, key: str, import_request: ImportRequest, request: web.Request) -> None:
         """Begin a plan or the import. It goes on if the browser leaves."""
         upload = self[key]
-        upload.request, upload.progress, upload.summary, upload.trouble = wanted, None, None, None
-        upload.work = self._tasks.begin(self._import(upload, request))
+        upload.request, upload.progress, upload.summary, upload.error = import_request, None, None, None
+        upload.task = self._tasks.begin(self._run_import(upload, request))
         self._expire_later(key)
 
     async def discard(self, key: str) -> None:
-        if (upload := self._held.pop(key, None)) is None:
+        if (upload := self._uploads.pop(key, None)) is None:
             return
         if upload.expiry is not None:
             upload.expiry.cancel()
-        if upload.work is not None:
-            upload.work.cancel()
-            await asyncio.wait([upload.work], timeout=CLOSE_SECONDS)
+        if upload.task is not None:
+            upload.task.cancel()
+            await asyncio.wait([upload.task], timeout=SHUTDOWN_SECONDS)
         await self._face.transfer.work.uploads.remove(upload.folder)
 
     async def close(self) -> None:
-        for key in list(self._held):
+        for key in list(self._uploads):
             await self.discard(key)
-        await self._tasks.stop(patience=CLOSE_SECONDS)
+        await self._tasks.stop(patience=SHUTDOWN_SECONDS)
 
-    async def _import(self, upload: Upload, request: web.Request) -> None:
-        work, wanted = self._face.transfer.work, upload.request
+    async def _run_import(self, upload: Upload, request: web.Request) -> None:
+        work, import_request = self._face.transfer.work, upload.request
         try:
-            async with aclosing(work.import_paths(wanted)) as steps:
+            async with aclosing(work.import_paths(import_request)) as steps:
                 async for step in steps:
                     if isinstance(step, Progress):
                         upload.progress = step
                     else:
                         upload.summary = step
-            if upload.names_folder and wanted.folder and not wanted.dry_run:
-                await self._show_name(upload.circle, wanted.folder)
+            if upload.has_new_folder_name and import_request.folder and not import_request.dry_run:
+                await self._title_folder_by_name(upload.circle, import_request.folder)
         except Exception as error:
-            upload.trouble = explained(error, request)
+            upload.error = explain_error(error, request)
         finally:
-            if not wanted.dry_run:
-                await _whole(work.uploads.remove(upload.folder, [Path(one) for one in wanted.paths]))
+            if not import_request.dry_run:
+                await _run_uncancelled(
+                    work.uploads.remove(upload.folder, [Path(path) for path in import_request.paths])
+                )
 
-    async def _show_name(self, circle: str | None, path: str) -> None:
+    async def _title_folder_by_name(self, circle: str | None, path: str) -> None:
         """Title a folder by its name, if it has taken the title of its front page."""
         collections, name = self._face.library.collections, path.rpartition("/")[2]
         [folder] = await collections.list_folders([TreeRequest(circle, folder=path, limit=1)])
         if folder and folder.children and folder.label != readable_name(name):
-            titling = MoveRequest(folder=path, circle=circle, title=readable_name(name), mine=circle is None)
-            async for _ in collections.move(titling):
+            title_request = MoveRequest(
+                folder=path, circle=circle, title=readable_name(name), mine=circle is None
+            )
+            async for _ in collections.move(title_request):
                 pass
 
     def _expire_later(self, key: str) -> None:
@@ -145,21 +149,21 @@ class Uploads:
             else:
                 self._tasks.begin(self.discard(key))
 
-        if (upload := self._held[key]).expiry is not None:
+        if (upload := self._uploads[key]).expiry is not None:
             upload.expiry.cancel()
-        upload.expiry = asyncio.get_running_loop().call_later(_KEPT_SECONDS, expire)
+        upload.expiry = asyncio.get_running_loop().call_later(_EXPIRY_SECONDS, expire)
 
 
 UPLOADS = web.AppKey("uploads", Uploads)
 
 
-async def keep_uploads(app: web.Application) -> AsyncIterator[None]:
+async def uploads_lifespan(app: web.Application) -> AsyncIterator[None]:
     app[UPLOADS] = uploads = Uploads(app[FACE])
     yield
     await uploads.close()
 
 
-async def receive(request: web.Request) -> tuple[Path, list[Path]]:
+async def receive_upload(request: web.Request) -> tuple[Path, list[Path]]:
     """Write the files of a form into a new folder. Return it, and the files and folders at its top.
 
     Raises:
@@ -169,68 +173,70 @@ async def receive(request: web.Request) -> tuple[Path, list[Path]]:
     folder = await asyncio.to_thread(folders.new_folder)
     try:
         try:
-            await _receive(request, folder)
-        except DAMAGED as error:
-            raise not_whole() from error
-        if not (top := await asyncio.to_thread(lambda: sorted(folder.iterdir()))):
+            await _write_parts(request, folder)
+        except DAMAGED_FORM_ERRORS as error:
+            raise incomplete_upload_error() from error
+        if not (top_paths := await asyncio.to_thread(lambda: sorted(folder.iterdir()))):
             raise DomainError(ErrorCode.BAD_REQUEST, "no file was chosen", "choose files or a folder")
     except BaseException:
-        await _whole(folders.remove(folder))
+        await _run_uncancelled(folders.remove(folder))
         raise
-    return folder, top
+    return folder, top_paths
 
 
-async def _receive(request: web.Request, folder: Path) -> None:
-    face, start = request.app[FACE], await form_start(request)
+async def _write_parts(request: web.Request, folder: Path) -> None:
+    face, start = request.app[FACE], await read_form_start(request)
     face.check_token(request, start.token)
-    count = size = checked = 0
-    while (part := await start.parts.next() if count else start.first) is not None:
+    count = size = next_check_at = 0
+    while (part := await start.parts.next() if count else start.first_part) is not None:
         if (count := count + 1) > MAX_FILES:
-            raise _too_much(f"{MAX_FILES:,} files")
+            raise _too_large_error(f"{MAX_FILES:,} files")
         if not isinstance(part, BodyPartReader):
             raise ValueError("the form is nested")
-        stated = _FILE_NAME.fullmatch(part.headers.get("Content-Disposition", ""))
-        if not (name := stated[1] if stated and ";" in stated[1] else part.filename):
+        name_match = _FILE_NAME.fullmatch(part.headers.get("Content-Disposition", ""))
+        if not (name := name_match[1] if name_match and ";" in name_match[1] else part.filename):
             # A field in which no file was chosen is empty.
             if await part.read_chunk():
                 raise ValueError("a file has no name")
             continue
-        file = await asyncio.to_thread(_create, folder, name)
+        file = await asyncio.to_thread(_create_file, folder, name)
         try:
             while not part.at_eof():
                 chunk = await part.read_chunk(_CHUNK_BYTES)
                 if (size := size + len(chunk)) > MAX_BYTES:
-                    raise _too_much(amounts.size(MAX_BYTES))
-                if size > checked:
-                    checked = size + _CHECKED_BYTES
-                    await asyncio.to_thread(face.transfer.work.uploads.check_room, _CHECKED_BYTES)
+                    raise _too_large_error(amounts.size(MAX_BYTES))
+                if size > next_check_at:
+                    next_check_at = size + _SPACE_CHECK_BYTES
+                    await asyncio.to_thread(face.transfer.work.uploads.check_room, _SPACE_CHECK_BYTES)
                 await asyncio.to_thread(file.write, chunk)
         finally:
             await asyncio.to_thread(file.close)
 
 
-def _create(folder: Path, name: str) -> IO[bytes]:
+def _create_file(folder: Path, name: str) -> IO[bytes]:
     """Open a new file below a folder, whatever its name says. A namesake gets a number."""
     # Browsers write a quote so.
-    names = [safe_file_name(one) for one in name.replace("%22", '"').split("/") if one.strip(".")] or ["file"]
+    names = [safe_file_name(part) for part in name.replace("%22", '"').split("/") if part.strip(".")] or [
+        "file"
+    ]
     if len(names) > _MAX_FOLDER_DEPTH:
-        raise _too_much(f"{_MAX_FOLDER_DEPTH} levels of folders")
-    path = first = folder.joinpath(*names)
+        raise _too_large_error(f"{_MAX_FOLDER_DEPTH} levels of folders")
+    path = original = folder.joinpath(*names)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
     except (FileExistsError, NotADirectoryError) as error:
         raise DomainError(ErrorCode.BAD_REQUEST, f'a folder of "{name}" has the name of a file') from error
     number = 1
     while path.exists():
-        path = first.with_stem(f"{first.stem}-{(number := number + 1)}")
+        path = original.with_stem(f"{original.stem}-{(number := number + 1)}")
     return path.open("xb")
 
 
-def _too_much(most: str) -> DomainError:
+def _too_large_error(limit: str) -> DomainError:
     return DomainError(
-        ErrorCode.TOO_LARGE, f"an import in the browser takes at most {most}", "send it in parts"
+        ErrorCode.TOO_LARGE, f"an import in the browser takes at most {limit}", "send it in parts"
     )
 
 
-async def _whole(work: Coroutine[Any, Any, None]) -> None:
-    await over(asyncio.ensure_future(work))
+async def _run_uncancelled(coroutine: Coroutine[Any, Any, None]) -> None:
+    await over(asyncio.ensure_future(coroutine))

@@ -15,102 +15,113 @@ from pkn_protocol.control.summaries import ListFilter
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, field, go_to
-from pknd.faces.web.questions.listing import first_questions, questions_digest
+from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, form_field, redirect_to
+from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 
 _NEWS_LINES = 12
-_LATELY = 5
-_NUMBER_CHARS = 16
+_RECENT_ITEMS = 5
+_MAX_NUMBER_CHARS = 16
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/news/seen", _seen),
-        web.get("/events", _events),
+        web.post("/news/seen", _mark_news_seen),
+        web.get("/events", _stream_home_changes),
     ]
 
 
-async def own_home(request: web.Request) -> web.StreamResponse:
+async def show_personal_home(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
     on_phone = ON_PHONE in request.app
     if not on_phone and await services.library.identity.needs_name():
-        return go_to("/welcome")
-    asked = await questions_digest(face)
-    news, mine, questions = await asyncio.gather(
+        return redirect_to("/welcome")
+    questions_hash = await questions_digest(face)
+    news, own_items, questions = await asyncio.gather(
         services.finding.news.news(limit=_NEWS_LINES, bundled=True),
-        services.library.items.list_items(ListFilter(mine=True, limit=_LATELY, attachments=False)),
-        first_questions(face),
+        services.library.items.list_items(ListFilter(mine=True, limit=_RECENT_ITEMS, attachments=False)),
+        urgent_questions(face),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
-    near, undelivered = await face.near(), await services.network.deliveries.undelivered()
+    known_people, undelivered = (
+        await face.known_people_with_counts(),
+        await services.network.deliveries.undelivered(),
+    )
     return face.render(
         request,
         "home.html",
-        near=near,
+        near=known_people,
         news=[line for line in news.lines if line.reason is not NewsReason.QUESTION],
         upto=news.upto,
         looked=news.looked,
         left=news.left,
         unseen=news,
         questions=questions,
-        digest=_digest(news, asked, undelivered),
+        digest=_home_digest(news, questions_hash, undelivered),
         undelivered=undelivered,
-        circles=[team for team in await face.circles(counted=True) if team.name not in face.pairs()],
-        viewed=await services.library.shelf.recently_viewed(_LATELY),
-        mine=mine.items,
-        notes=sum(one.items for one in near.people),
-        **await warnings_of(request),
-        strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
-        colleagues_online=any(one.online and one.circles for one in near.people),
-        within_reach=_searched_people(face),
+        circles=[
+            team for team in await face.joined_circles(counted=True) if team.name not in face.teams_of_two()
+        ],
+        viewed=await services.library.shelf.recently_viewed(_RECENT_ITEMS),
+        mine=own_items.items,
+        notes=sum(person.items for person in known_people.people),
+        **await alerts_context(request),
+        strangers=[
+            person
+            for person in known_people.people
+            if person.distance is None and person.online and not person.circles
+        ],
+        colleagues_online=any(person.online and person.circles for person in known_people.people),
+        within_reach=_search_recipients(face),
     )
 
 
-def _searched_people(face: Face) -> list[str]:
+def _search_recipients(face: Face) -> list[str]:
     """Name all who may get the words of a search now."""
     view, peers = face.social.people.view, face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
     return sorted(map(view.peer_label, people))
 
 
-async def needs_own_home(face: Face) -> bool:
+async def needs_personal_home(face: Face) -> bool:
     """Tell whether a name is missing, or a change of rights must not wait until the user opens the inbox."""
     news = await face.finding.news.news(limit=1, bundled=True)
-    if news.roles or news.refused or news.trusting or not all(one.present for one in news.members):
+    if news.roles or news.refused or news.trusting or not all(change.present for change in news.members):
         return True
     return await face.library.identity.needs_name()
 
 
-async def warnings_of(request: web.Request) -> dict[str, Any]:
+async def alerts_context(request: web.Request) -> dict[str, Any]:
     """Gather what alerts.html shows. It names paths and addresses, so a phone gets none of it."""
     if ON_PHONE in request.app:
         return {"problems": (), "alerts": ()}
     services = request.app[FACE].services
     alerts = [
-        one for one in await services.status.alerts() if in_words(one.next) or one.code == NEWER_RELEASE
+        alert
+        for alert in await services.status.alerts()
+        if in_words(alert.next) or alert.code == NEWER_RELEASE
     ]
-    defaults = await services.status.untold_defaults()
+    defaults = await services.status.undismissed_defaults()
     return {
         "problems": services.problems(),
         "alerts": alerts,
         "open_defaults": defaults,
-        "leads": await services.status.untold_leads(),
+        "leads": await services.status.undismissed_leads(),
         "partners_learn": GIVE_LEADS_WARNING,
     }
 
 
-async def _seen(request: web.Request) -> web.StreamResponse:
+async def _mark_news_seen(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    upto = field(fields, "upto")
-    if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
+    fields = await face.read_form(request)
+    upto = form_field(fields, "upto")
+    if not (upto.isascii() and upto.isdigit() and len(upto) < _MAX_NUMBER_CHARS):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.finding.news.mark_seen(int(upto), entries=field(fields, "entries").split())
-    return go_to("/inbox" if "inbox" in fields else "/")
+    await face.finding.news.mark_seen(int(upto), entries=form_field(fields, "entries").split())
+    return redirect_to("/inbox" if "inbox" in fields else "/")
 
 
-def _digest(news: News, questions: str, undelivered: object) -> str:
+def _home_digest(news: News, questions_hash: str, undelivered: object) -> str:
     return digest(
         (
             news.upto,
@@ -120,17 +131,17 @@ def _digest(news: News, questions: str, undelivered: object) -> str:
             news.members,
             news.refused,
             news.roles,
-            questions,
+            questions_hash,
             undelivered,
         )
     )
 
 
-async def _events(request: web.Request) -> web.StreamResponse:
+async def _stream_home_changes(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
-    async def current() -> str:
+    async def read_digest() -> str:
         news = await face.finding.news.news(limit=_NEWS_LINES, bundled=True)
-        return _digest(news, await questions_digest(face), await face.network.deliveries.undelivered())
+        return _home_digest(news, await questions_digest(face), await face.network.deliveries.undelivered())
 
-    return await send_changes(request, current)
+    return await send_changes(request, read_digest)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, field, go_to
+from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, form_field, redirect_to
 
 if TYPE_CHECKING:
     from pknd.faces.notifications.wording import Notification
@@ -15,25 +15,25 @@ if TYPE_CHECKING:
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/notifications", _switch),
-        web.get("/notifications/system", _system),
-        web.get("/notifications/events", _events),
+        web.post("/notifications", _switch_notifications),
+        web.get("/notifications/system", _report_system_problem),
+        web.get("/notifications/events", _stream_notifications),
     ]
 
 
-async def _switch(request: web.Request) -> web.StreamResponse:
+async def _switch_notifications(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    await face.social.settings.set("notifications", field(fields, "notifications"))
-    return go_to("/machine#notifications")
+    fields = await face.read_form(request)
+    await face.social.settings.set("notifications", form_field(fields, "notifications"))
+    return redirect_to("/machine#notifications")
 
 
-async def _system(request: web.Request) -> web.StreamResponse:
+async def _report_system_problem(request: web.Request) -> web.StreamResponse:
     """Say why the system may not notify. A script asks, so that no view waits for a service that hangs."""
     return web.json_response(await request.app[FACE].services.notifications.system_problem())
 
 
-async def _events(request: web.Request) -> web.StreamResponse:
+async def _stream_notifications(request: web.Request) -> web.StreamResponse:
     notifications = request.app[FACE].services.notifications
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)

@@ -9,74 +9,79 @@ from difflib import SequenceMatcher
 from pkn_protocol.control.items import Comment
 from pkn_protocol.values import value_class
 
-_WORDS = re.compile(r"\s+|[^\s]+")
-_HUNK = re.compile(r"^@@ .* @@")
+_WORD_OR_SPACE = re.compile(r"\s+|[^\s]+")
+_HUNK_HEADER = re.compile(r"^@@ .* @@")
 _MAX_WORD_PAIRS = 4_000_000
 """Pairs of words compared for one view. The work grows with the product of both sides."""
 
 
 @value_class
-class Piece:
-    """Some words: `was` is empty for what is the same, `now` is what stands there."""
+class DiffPiece:
+    """Some words: `removed` is empty for what is the same, `added` is what stands there."""
 
-    same: str = ""
-    was: str = ""
-    now: str = ""
+    unchanged: str = ""
+    removed: str = ""
+    added: str = ""
 
 
 @value_class
-class Place:
+class DiffBlock:
     """One place of a text, with what changed in it; without a change it is there for orientation."""
 
-    pieces: tuple[Piece, ...]
+    pieces: tuple[DiffPiece, ...]
     changed: bool
 
 
-def suggested_places(comments: Sequence[Comment]) -> dict[str, list[Place]]:
+def suggestion_blocks(comments: Sequence[Comment]) -> dict[str, list[DiffBlock]]:
     """Find the places of each suggestion. Together they take as long as one diff."""
-    diffs = {one.id: one.suggestion.diff for one in comments if one.suggestion is not None}
-    return {comment: list(places(diff, _MAX_WORD_PAIRS // len(diffs))) for comment, diff in diffs.items()}
+    diffs = {comment.id: comment.suggestion.diff for comment in comments if comment.suggestion is not None}
+    return {
+        comment_id: list(parse_diff_blocks(diff, _MAX_WORD_PAIRS // len(diffs)))
+        for comment_id, diff in diffs.items()
+    }
 
 
-def places(diff: str, most_pairs: int = _MAX_WORD_PAIRS) -> Iterator[Place]:
+def parse_diff_blocks(diff: str, max_pairs: int = _MAX_WORD_PAIRS) -> Iterator[DiffBlock]:
     """The places of a unified diff."""
-    was: list[str] = []
-    now: list[str] = []
-    same: list[str] = []
-    left = most_pairs
+    removed: list[str] = []
+    added: list[str] = []
+    unchanged: list[str] = []
+    pairs_left = max_pairs
     lines = diff.split("\n")
     # Two lines name the versions; a line of the text may look like them.
-    first = next((number for number, line in enumerate(lines) if _HUNK.match(line)), len(lines))
-    for line in [*lines[first:], "@@ end @@"]:
+    first_hunk = next((number for number, line in enumerate(lines) if _HUNK_HEADER.match(line)), len(lines))
+    for line in [*lines[first_hunk:], "@@ end @@"]:
         if line.startswith("\\"):
             continue
         if line.startswith(("-", "+")):
-            if same:
-                yield Place((Piece(same="\n".join(same)),), changed=False)
-                same = []
-            (was if line[0] == "-" else now).append(line[1:])
+            if unchanged:
+                yield DiffBlock((DiffPiece(unchanged="\n".join(unchanged)),), changed=False)
+                unchanged = []
+            (removed if line[0] == "-" else added).append(line[1:])
             continue
-        if was or now:
-            before, after = (_WORDS.findall("\n".join(side)) for side in (was, now))
+        if removed or added:
+            before, after = (_WORD_OR_SPACE.findall("\n".join(side)) for side in (removed, added))
             pairs = len(before) * len(after)
-            left -= pairs
-            yield Place(tuple(_words(before, after, finely=left >= 0)), changed=True)
-            was, now = [], []
-        if _HUNK.match(line):
-            if any(text.strip() for text in same):
-                yield Place((Piece(same="\n".join(same)),), changed=False)
-            same = []
+            pairs_left -= pairs
+            yield DiffBlock(tuple(_diff_words(before, after, word_by_word=pairs_left >= 0)), changed=True)
+            removed, added = [], []
+        if _HUNK_HEADER.match(line):
+            if any(text.strip() for text in unchanged):
+                yield DiffBlock((DiffPiece(unchanged="\n".join(unchanged)),), changed=False)
+            unchanged = []
         else:
-            same.append(line[1:])
+            unchanged.append(line[1:])
 
 
-def _words(before: list[str], after: list[str], *, finely: bool) -> Iterator[Piece]:
-    if not finely:
-        yield Piece(was="".join(before), now="".join(after))
+def _diff_words(before: list[str], after: list[str], *, word_by_word: bool) -> Iterator[DiffPiece]:
+    if not word_by_word:
+        yield DiffPiece(removed="".join(before), added="".join(after))
         return
     matcher = SequenceMatcher(None, before, after, autojunk=False)
-    for kind, a, b, c, d in matcher.get_opcodes():
+    for kind, old_start, old_end, new_start, new_end in matcher.get_opcodes():
         if kind == "equal":
-            yield Piece(same="".join(before[a:b]))
+            yield DiffPiece(unchanged="".join(before[old_start:old_end]))
         else:
-            yield Piece(was="".join(before[a:b]), now="".join(after[c:d]))
+            yield DiffPiece(
+                removed="".join(before[old_start:old_end]), added="".join(after[new_start:new_end])
+            )

@@ -18,10 +18,16 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.memo import Slot
-from pknd.faces.web.common.mentions import with_mentions
-from pknd.faces.web.editors.editing import may_tick
+from pknd.faces.web.common.mentions import link_mentions
+from pknd.faces.web.editors.editing import can_edit_by_click
 from pknd.faces.web.face import Face
-from pknd.faces.web.pages.linked_texts import clean, links_key, links_of_item, markup_of, with_embeds
+from pknd.faces.web.pages.linked_texts import (
+    clean_html,
+    links_cache_key,
+    links_of_item,
+    load_embeds,
+    render_raw_html,
+)
 from pknd.formats.html.conflict_frames import FRAME_START, MergedVersion, add_choice_buttons, prepend_notice
 from pknd.formats.html.diff import diff_html, mark_wording_differences
 from pknd.formats.html.outline import table_of_contents
@@ -34,80 +40,99 @@ from pknd.library.reading.renderings import Rendering
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
-_LINK_CHARS = 500
+_CHARS_PER_LINK = 500
 """The memory that one link of a key takes."""
 
 
 @value_class
-class Formatted:
-    """`html` is None where the text is not here, or is only the title. `contents` lists its headings."""
+class FormattedText:
+    """`html` is None where the text is not here, or is only the title.
+
+    `table_of_contents` lists its headings.
+    """
 
     html: Markup | None = None
-    contents: Markup | None = None
+    outline: Markup | None = None
 
 
-async def formatted(
-    face: Face, item: ItemDetail, *, has_byline: bool = False, buttons: bool = True
-) -> Formatted:
-    """Render an item's text. `buttons` are those of tasks and conflicts."""
-    if (written := item.text) is None or written.strip() == item.title:
-        return Formatted()
-    items, mark = face.library.items, face.task_mark if buttons and may_tick(item) else ""
-    remark = "" if has_byline else incomplete_item_warning(item)
-    versions = await _versions(face, item) if mark and item.conflicts else ()
-    inputs = (_inputs(item), bool(mark), buttons, remark, versions, item.mentions)
+async def format_item_text(
+    face: Face, item: ItemDetail, *, has_byline: bool = False, with_controls: bool = True
+) -> FormattedText:
+    """Render an item's text. `with_controls` are those of tasks and conflicts."""
+    if (source_text := item.text) is None or source_text.strip() == item.title:
+        return FormattedText()
+    items, task_mark = face.library.items, face.task_mark if with_controls and can_edit_by_click(item) else ""
+    unshown_warning = "" if has_byline else incomplete_item_warning(item)
+    versions = await _load_merged_versions(face, item) if task_mark and item.conflicts else ()
+    inputs = (
+        _rendering_inputs(item),
+        bool(task_mark),
+        with_controls,
+        unshown_warning,
+        versions,
+        item.mentions,
+    )
     slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
-    is_stored = buttons and item.id in item.heads
-    known, digest = slot.value, b""
-    if known is None and is_stored:
-        known = await items.renderings.find(item.item, digest := _digest(inputs))
-    if known is None or not await _has_same_embeds(face, known):
-        markup, read = await markup_of(face, item, item.media_type, tasks=mark), list[ItemDetail | None]()
-        text = RenderedText(item.item, item.title, prepend_notice(markup, remark), links_of_item(item))
-        text = await with_embeds(face, text, item.audience, notes=read)
-        notes = [note for note in read if note is not None]
+    should_store = with_controls and item.id in item.heads
+    rendering, digest = slot.value, b""
+    if rendering is None and should_store:
+        rendering = await items.renderings.find(item.item, digest := _hash_inputs(inputs))
+    if rendering is None or not await _has_same_embeds(face, rendering):
+        markup, loaded_notes = (
+            await render_raw_html(face, item, item.media_type, task_mark=task_mark),
+            list[ItemDetail | None](),
+        )
+        text = RenderedText(
+            item.item, item.title, prepend_notice(markup, unshown_warning), links_of_item(item)
+        )
+        text = await load_embeds(face, text, item.audience, notes=loaded_notes)
+        notes = [note for note in loaded_notes if note is not None]
         quoted = set[Linked]()
 
         def clean_part(part: str, links: Links) -> str:
-            html = clean(part, links)
+            html = clean_html(part, links)
             quoted.update(links.quoted)
             return html
 
-        def finish() -> Rendering:
+        def build_rendering() -> Rendering:
             html = assemble_html(text, clean_part)
-            if mark:
+            if task_mark:
                 html = add_choice_buttons(
-                    add_task_buttons(html, written, mark), written, mark, item.item, versions
+                    add_task_buttons(html, source_text, task_mark),
+                    source_text,
+                    task_mark,
+                    item.item,
+                    versions,
                 )
-            if item.conflicts and buttons:
+            if item.conflicts and with_controls:
                 # The byline leads to the first one.
                 html = mark_wording_differences(html).replace(Markup(FRAME_START), _FIRST_CONFLICT, 1)  # noqa: S704
-            html = with_mentions(html, item.mentions)
-            embedded = {note.item: _digest(_inputs(note)) for note in notes}
+            html = link_mentions(html, item.mentions)
+            embedded = {note.item: _hash_inputs(_rendering_inputs(note)) for note in notes}
             return Rendering(str(html), str(table_of_contents(html) or ""), embedded)
 
-        known = await asyncio.to_thread(finish)
-        if isinstance(markup, FallbackHtml) or len(notes) < len(read):
-            return _as_markup(known)
-        if is_stored:
-            await items.renderings.put(digest or _digest(inputs), known, item, notes, quoted)
-    size = len(written) + len(known.html) + _LINK_CHARS * (len(item.linked) + len(item.targets))
-    return _as_markup(slot.keep(known, size))
+        rendering = await asyncio.to_thread(build_rendering)
+        if isinstance(markup, FallbackHtml) or len(notes) < len(loaded_notes):
+            return _as_formatted_text(rendering)
+        if should_store:
+            await items.renderings.put(digest or _hash_inputs(inputs), rendering, item, notes, quoted)
+    size = len(source_text) + len(rendering.html) + _CHARS_PER_LINK * (len(item.linked) + len(item.targets))
+    return _as_formatted_text(slot.keep(rendering, size))
 
 
-async def formatted_web_page(face: Face, item: ItemDetail) -> Markup | None:
+async def format_web_page(face: Face, item: ItemDetail) -> Markup | None:
     """Render a bookmark's saved article. Its links can name no item."""
     if item.page_markdown is None:
         return None
-    markup = await markup_of(face, replace(item, text=item.page_markdown), "text/markdown")
+    markup = await render_raw_html(face, replace(item, text=item.page_markdown), "text/markdown")
     return await asyncio.to_thread(sanitize_html, markup, lambda _: None)
 
 
-def _as_markup(clean: Rendering) -> Formatted:
-    return Formatted(Markup(clean.html), Markup(clean.contents) or None)  # noqa: S704
+def _as_formatted_text(rendering: Rendering) -> FormattedText:
+    return FormattedText(Markup(rendering.html), Markup(rendering.contents) or None)  # noqa: S704
 
 
-def _inputs(item: ItemDetail) -> Hashable:
+def _rendering_inputs(item: ItemDetail) -> Hashable:
     """Return all of an item that its HTML depends on, by itself or embedded."""
     return (
         item.text,
@@ -116,37 +141,45 @@ def _inputs(item: ItemDetail) -> Hashable:
         item.audience,
         item.text_state,
         incomplete_item_warning(item),
-        links_key(item),
+        links_cache_key(item),
     )
 
 
-def _digest(inputs: Hashable) -> bytes:
+def _hash_inputs(inputs: Hashable) -> bytes:
     return blake2b(ascii((renderer_fingerprint(), inputs)).encode(), digest_size=16).digest()
 
 
-async def _has_same_embeds(face: Face, known: Rendering) -> bool:
-    for note, digest in known.embedded.items():
+async def _has_same_embeds(face: Face, rendering: Rendering) -> bool:
+    for note, digest in rendering.embedded.items():
         try:
-            if digest != _digest(_inputs(await face.library.items.show(note, fetch=False, timeout_s=0))):
+            if digest != _hash_inputs(
+                _rendering_inputs(await face.library.items.show(note, fetch=False, timeout_s=0))
+            ):
                 return False
         except DomainError:
             return False
     return True
 
 
-async def formatted_changes(face: Face, before: ItemDetail, after: ItemDetail) -> Markup | None:
+async def format_changes(face: Face, before: ItemDetail, after: ItemDetail) -> Markup | None:
     """Show a text with all that was added and taken out since another. None if both look the same.
 
     `Items.show_versions` describes any version, or the merged text that a reader saw.
     """
-    old, new = [await formatted(face, one, has_byline=True, buttons=False) for one in (before, after)]
+    old, new = [
+        await format_item_text(face, item, has_byline=True, with_controls=False) for item in (before, after)
+    ]
     return await asyncio.to_thread(diff_html, old.html or Markup(), new.html or Markup())
 
 
-async def _versions(face: Face, item: ItemDetail) -> tuple[MergedVersion, ...]:
+async def _load_merged_versions(face: Face, item: ItemDetail) -> tuple[MergedVersion, ...]:
     """Read the versions that were merged into a text with conflicts."""
-    shown = [await face.library.items.show_versions([one], timeout_s=0) for one in item.shown]
+    versions = [
+        await face.library.items.show_versions([version_id], timeout_s=0) for version_id in item.shown
+    ]
     return tuple(
-        MergedVersion("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
-        for one in shown
+        MergedVersion(
+            "yours" if version.trust is Trust.SELF else f"{version.author_name}’s", version.text or ""
+        )
+        for version in versions
     )

@@ -29,85 +29,90 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
 """For all embedded notes of a text. Later ones stay links."""
-_IN_COMMENT = re.compile(
+_COMMENT_LINK = re.compile(
     r"!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
 )
 """Other tags match too, so that nothing within them is taken for a link."""
 _WITHIN_LINK = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
-_GUARD = "\ufdd0"
+_LINK_BREAKER = "\ufdd0"
 """A noncharacter that breaks up the links in a comment's code while the others are made."""
-_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
+_IMG_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
 """The cleaner takes the source from a picture that is no item. It escapes the quotes in attributes."""
-_DESCRIPTION = re.compile(r' alt="([^"]*)"')
-_REMARKS = {
+_ALT_ATTRIBUTE = re.compile(r' alt="([^"]*)"')
+_TEXT_STATE_NOTES = {
     TextState.UNREACHABLE: "Its text has not arrived yet.",
     TextState.CUT: "This is its beginning.",
 }
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/complete/titles", _complete)]
+    return [web.get("/complete/titles", _complete_titles)]
 
 
-async def _complete(request: web.Request) -> web.StreamResponse:
-    given = {name: request.query.get(name, "") for name in ("to", "folder", "item")}
-    found = await request.app[FACE].library.items.links.complete(request.query.get("q", ""), **given)
+async def _complete_titles(request: web.Request) -> web.StreamResponse:
+    scope = {name: request.query.get(name, "") for name in ("to", "folder", "item")}
+    completions = await request.app[FACE].library.items.links.complete(request.query.get("q", ""), **scope)
     return web.json_response(
-        [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in found]
+        [
+            {"label": completion.label, "detail": completion.detail, "insert": completion.insert}
+            for completion in completions
+        ]
     )
 
 
-def new_pages(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
+def new_page_addresses(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
     """Give each link to a missing page the address of an editor that makes it, or "" if none can."""
     addresses = {}
     for href in missing:
-        above, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
-        place = above if slash else folder
-        wanted = {"title": title.removesuffix(".md"), "to": audience, "folder": place.strip("/")}
-        addresses[href] = "" if path_problem(typed_path(place)) else f"/write?{urlencode(wanted)}"
+        parent, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
+        target_folder = parent if slash else folder
+        parameters = {"title": title.removesuffix(".md"), "to": audience, "folder": target_folder.strip("/")}
+        addresses[href] = "" if path_problem(typed_path(target_folder)) else f"/write?{urlencode(parameters)}"
     return addresses
 
 
 def links_of_item(item: ItemDetail) -> Links:
-    return Links(item.linked, item.targets, _new_beside(item, item.missing_links), item.item)
+    return Links(item.linked, item.targets, _offer_missing_pages(item, item.missing_links), item.item)
 
 
-def links_key(item: ItemDetail) -> Hashable:
+def links_cache_key(item: ItemDetail) -> Hashable:
     """Return all that `links_of_item` depends on."""
-    missing = _new_beside(item, item.missing_links)
-    linked = tuple((one.id, one.title, one.media_type) for one in item.linked)
+    missing = _offer_missing_pages(item, item.missing_links)
+    linked = tuple((target.id, target.title, target.media_type) for target in item.linked)
     return item.item, linked, tuple(item.targets.items()), tuple(missing.items())
 
 
-def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
+def _offer_missing_pages(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     """Offer missing pages only to a reader whose page the link would then mean."""
     if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
         return dict.fromkeys(missing, "")
-    return new_pages(missing, item.audience, item.folder)
+    return new_page_addresses(missing, item.audience, item.folder)
 
 
-def clean(markup: str, links: Links, find: LinkResolver | None = None) -> Markup:
+def clean_html(markup: str, links: Links, resolve_link: LinkResolver | None = None) -> Markup:
     """Clean HTML, resolve its links, and put words in place of missing pictures; blocking."""
-    safe = str(sanitize_html(links.rewrite_html(markup), find or links.find_url))
-    return Markup(_WITHOUT_SOURCE.sub(_missing_picture, safe))  # noqa: S704 - the new parts are escaped
+    safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url))
+    return Markup(_IMG_WITHOUT_SOURCE.sub(_picture_placeholder, safe_html))  # noqa: S704 - the new parts are escaped
 
 
-def _missing_picture(picture: re.Match[str]) -> str:
-    found = _DESCRIPTION.search(picture[1])
-    words = html.escape(unescape(found[1])) if found else ""
-    return f'<span class="missing-picture">Picture not available{words and ": "}{words}</span>'
+def _picture_placeholder(picture: re.Match[str]) -> str:
+    alt_match = _ALT_ATTRIBUTE.search(picture[1])
+    alt_text = html.escape(unescape(alt_match[1])) if alt_match else ""
+    return f'<span class="missing-picture">Picture not available{alt_text and ": "}{alt_text}</span>'
 
 
-async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tasks: str = "") -> str:
+async def render_raw_html(
+    face: Face, item: ItemDetail, media_type: str | None, *, task_mark: str = ""
+) -> str:
     """Render an item's text as HTML that is not clean yet, and keep that."""
     text, memo = item.text or "", face.library.items.memo
-    slot = memo.slot(("markup", text, item.title, tasks))
-    return await face.renderer.render_text(text, media_type, item.title, task_mark=tasks, slot=slot)
+    slot = memo.slot(("markup", text, item.title, task_mark))
+    return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=slot)
 
 
-async def with_embeds(
+async def load_embeds(
     face: Face, text: RenderedText, audience: str, *, notes: list[ItemDetail | None] | None = None
 ) -> RenderedText:
     """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
@@ -115,27 +120,27 @@ async def with_embeds(
     The list `notes` gets the notes that were read, and None for each that a later try may show better.
     """
     loop = asyncio.get_running_loop()
-    deadline, read = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
+    deadline, loaded_notes = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
 
-    async def load(ref: str) -> RenderedText | None:
-        read.append(None)
-        left = deadline - loop.time()
-        if left < -_RENDER_SECONDS:
+    async def load_note(ref: str) -> RenderedText | None:
+        loaded_notes.append(None)
+        seconds_left = deadline - loop.time()
+        if seconds_left < -_RENDER_SECONDS:
             return None
         try:
-            note = await face.library.items.show(ref, fetch=left > 0, timeout_s=max(left, 0))
+            note = await face.library.items.show(ref, fetch=seconds_left > 0, timeout_s=max(seconds_left, 0))
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
         media_type = note.media_type if note.media_type == "text/markdown" else None
-        markup = await markup_of(face, note, media_type) if note.text else ""
+        markup = await render_raw_html(face, note, media_type) if note.text else ""
         if not (
             isinstance(markup, FallbackHtml)
             or note.text_state is TextState.UNREACHABLE
             or incomplete_item_warning(note)
         ):
-            read[-1] = note
-        remark = _REMARKS.get(note.text_state) or incomplete_item_warning(note)
+            loaded_notes[-1] = note
+        remark = _TEXT_STATE_NOTES.get(note.text_state) or incomplete_item_warning(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(
                 note.audience, note.audience
@@ -143,12 +148,12 @@ async def with_embeds(
             remark = f"Only for {readers}. {remark}"
         return RenderedText(note.item, note.title, markup, links_of_item(note), remark)
 
-    return await EmbedLoader(load).load_embeds(text)
+    return await EmbedLoader(load_note).load_embeds(text)
 
 
-def _guarded(text: str) -> str:
+def _break_links_in_code(text: str) -> str:
     prose = without_code(text, keep_html_code=True)
-    return _WITHIN_LINK.sub(lambda place: _GUARD if prose[place.start()] == "`" else "", text)
+    return _WITHIN_LINK.sub(lambda match: _LINK_BREAKER if prose[match.start()] == "`" else "", text)
 
 
 class CommentLinks:
@@ -158,41 +163,45 @@ class CommentLinks:
         self._links, self._texts = links, texts
 
     @classmethod
-    async def of(cls, face: Face, item: ItemDetail) -> CommentLinks:
-        found = await face.library.items.links.resolve_comments(item)
+    async def load(cls, face: Face, item: ItemDetail) -> CommentLinks:
+        links_by_comment = await face.library.items.links.resolve_comments(item)
         links = {
-            comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
-            for comment, one in found.items()
+            comment: Links(
+                comment_links.linked, comment_links.targets, _offer_missing_pages(item, comment_links.missing)
+            )
+            for comment, comment_links in links_by_comment.items()
         }
 
-        def texts() -> dict[str, str]:
+        def prepare_texts() -> dict[str, str]:
             return {
-                comment.id: _guarded(comment.own_words) for comment in item.comments if comment.id in links
+                comment.id: _break_links_in_code(comment.own_words)
+                for comment in item.comments
+                if comment.id in links
             }
 
-        return cls(links, await asyncio.to_thread(texts) if links else {})
+        return cls(links, await asyncio.to_thread(prepare_texts) if links else {})
 
-    def paragraphs(self, text: str, comment: str) -> list[str]:
+    def split_paragraphs(self, text: str, comment_id: str) -> list[str]:
         """Divide a comment's text. Each part must then pass this filter."""
-        return self._texts.get(comment, text).split("\n\n")
+        return self._texts.get(comment_id, text).split("\n\n")
 
-    def __call__(self, paragraph: Markup, comment: str) -> Markup:
-        if (links := self._links.get(comment)) is None:
+    def __call__(self, paragraph: Markup, comment_id: str) -> Markup:
+        if (links := self._links.get(comment_id)) is None:
             return paragraph
 
-        def linked(found: re.Match[str]) -> str:
-            if found["wiki"]:
-                written = Markup(found["wiki"]).striptags()  # noqa: S704 - a part of the paragraph
-                href, words = f"[[{written}]]", written.partition("|")[2] or written
-            elif found["id"]:
-                href, words = found["id"], unescape(re.sub(r"\\(.)", r"\1", found["words"]))
-            elif found["address"]:
-                href = words = found["address"]
+        def to_link(match: re.Match[str]) -> str:
+            if match["wiki"]:
+                wiki_link = Markup(match["wiki"]).striptags()  # noqa: S704 - a part of the paragraph
+                href, label = f"[[{wiki_link}]]", wiki_link.partition("|")[2] or wiki_link
+            elif match["id"]:
+                href, label = match["id"], unescape(re.sub(r"\\(.)", r"\1", match["words"]))
+            elif match["address"]:
+                href = label = match["address"]
             else:
-                return found[0]
-            if found["wiki"] and not href.startswith("[[#") and links.find_url(href) is None:
-                return found[0]
-            return clean(f'<a href="{html.escape(href)}">{html.escape(words)}</a>', links)
+                return match[0]
+            if match["wiki"] and not href.startswith("[[#") and links.find_url(href) is None:
+                return match[0]
+            return clean_html(f'<a href="{html.escape(href)}">{html.escape(label)}</a>', links)
 
-        markup = _IN_COMMENT.sub(linked, str(paragraph)).replace(_GUARD, "")
+        markup = _COMMENT_LINK.sub(to_link, str(paragraph)).replace(_LINK_BREAKER, "")
         return Markup(markup)  # noqa: S704 - the new parts are clean

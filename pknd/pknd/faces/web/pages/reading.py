@@ -10,31 +10,31 @@ from pkn_protocol.control.errors import ErrorCode, http_status
 from pkn_protocol.control.items import ItemDetail, Version
 from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
-from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.control.contents import read_byte_range, send_content
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.common.paging import Paging, asked_page
-from pknd.faces.web.common.trees import tree_around
-from pknd.faces.web.common.usual_readers import usual_readers
-from pknd.faces.web.common.words import measures, telling_tags
-from pknd.faces.web.face import FACE, REVISION, Face, digest, go_to
-from pknd.faces.web.news.inbox import read_entries
-from pknd.faces.web.news.watching import page_bell
+from pknd.faces.web.common.paging import Paging, requested_page
+from pknd.faces.web.common.trees import load_item_tree
+from pknd.faces.web.common.usual_readers import choose_default_readers
+from pknd.faces.web.common.words import describe_dimensions, informative_tags
+from pknd.faces.web.face import FACE, REVISION, Face, digest, redirect_to
+from pknd.faces.web.news.inbox import mark_item_news_read
+from pknd.faces.web.news.watching import page_watch_button
 from pknd.faces.web.pages import documents
-from pknd.faces.web.pages.differences import suggested_places
-from pknd.faces.web.pages.formatted import Formatted, formatted, formatted_web_page
+from pknd.faces.web.pages.differences import suggestion_blocks
+from pknd.faces.web.pages.formatted import FormattedText, format_item_text, format_web_page
 from pknd.faces.web.pages.linked_texts import CommentLinks
-from pknd.faces.web.pages.players import with_players
-from pknd.faces.web.pages.threads import threads
-from pknd.faces.web.pages.versions import may_edit, note_read, render_about
+from pknd.faces.web.pages.players import enhance_players
+from pknd.faces.web.pages.threads import build_threads
+from pknd.faces.web.pages.versions import mark_as_read, may_edit, render_item_view
 from pknd.faces.web.questions.conversation import load_question_context, without_preamble
-from pknd.faces.web.questions.model_offer import offered_download
+from pknd.faces.web.questions.model_offer import offered_model_bytes
 from pknd.library.links.resolved import PICTURE_TYPES, player_tag_of
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.live.service import Writer
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
-_IN_PLACE = ("audio/", "video/", "application/pdf", "application/ogg")
+_INLINE_MEDIA_TYPES = ("audio/", "video/", "application/pdf", "application/ogg")
 """Other contents that open in the browser; everything else is saved."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
 """A picture that is opened by itself may hold a script (SVG): it does not run."""
@@ -44,23 +44,23 @@ _PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}", _item),
-        web.get("/items/{item}/links", _links),
-        web.get("/items/{item}/similar", _similar),
-        web.get("/items/{item}/events", _events),
-        web.get("/items/{item}/content", _content),
-        web.get("/items/{item}/small", _small),
+        web.get("/items/{item}", _show_item),
+        web.get("/items/{item}/links", _show_backlinks),
+        web.get("/items/{item}/similar", _show_similar),
+        web.get("/items/{item}/events", _stream_item_changes),
+        web.get("/items/{item}/content", _send_item_content),
+        web.get("/items/{item}/small", _send_thumbnail),
         *documents.routes(),
     ]
 
 
-async def _item(request: web.Request) -> web.StreamResponse:
+async def _show_item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     items, ref = face.library.items, request.match_info["item"]
-    page = await _comments_page(request)
+    page = await _comments_page_number(request)
     try:
         detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
-        if await read_entries(request, detail.item):
+        if await mark_item_news_read(request, detail.item):
             # A view that is older than this change would ask again at once.
             request[REVISION] = face.revision()
             detail = await items.show(ref, fetch=False, timeout_s=0, page=page)
@@ -71,57 +71,59 @@ async def _item(request: web.Request) -> web.StreamResponse:
             raise
         return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
     if detail.episode and not (request.query or detail.comment_count or detail.trashed):
-        return go_to(f"/items/{detail.episode}")
+        return redirect_to(f"/items/{detail.episode}")
     detail = without_preamble(detail)
-    near = await face.speakers_of(detail)
-    by = near.by_id(
+    known_people = await face.known_people_for(detail)
+    author = known_people.speaker_by_id(
         detail.author,
         detail.author_name,
         claimed=detail.author_claimed,
         own=detail.trust is Trust.SELF,
     )
-    has_changed = await note_read(request, detail)
-    document = await documents.document_of(face, detail)
+    has_changed = await mark_as_read(request, detail)
+    document = await documents.render_document(face, detail)
     if detail.spoken and detail.media_type == "text/plain":
-        text = Formatted()
+        text = FormattedText()
     else:
-        text = document.text or await formatted(face, detail, has_byline=True)
-        text = Formatted(await with_players(face, detail, text.html), text.contents)
-    digests, stages = _digests(detail), await face.network.deliveries.stages_of_page(detail)
-    writers = _writers(face, detail)
-    suggests = any(one.suggestion for one in detail.comments)
+        text = document.text or await format_item_text(face, detail, has_byline=True)
+        text = FormattedText(await enhance_players(face, detail, text.html), text.outline)
+    digests, stages = _view_digests(detail), await face.network.deliveries.stages_of_page(detail)
+    writers = _other_writers(face, detail)
+    has_suggestions = any(comment.suggestion for comment in detail.comments)
     return face.render(
         request,
         "item.html",
         item=detail,
-        near=near,
-        tree=await tree_around(face, detail, near),
-        by=by,
+        near=known_people,
+        tree=await load_item_tree(face, detail, known_people),
+        by=author,
         document=document,
         text=text.html,
-        web_page=await formatted_web_page(face, detail),
-        contents=text.contents,
-        has_changed=has_changed and detail.versions > 1 and not (by.own or detail.moved_to),
-        readers=await face.readers(detail, near),
+        web_page=await format_web_page(face, detail),
+        contents=text.outline,
+        has_changed=has_changed and detail.versions > 1 and not (author.own or detail.moved_to),
+        readers=await face.describe_readers(detail, known_people),
         is_tagging="tagging" in request.query,
         marks=await face.library.shelf.marks(detail.item),
-        bell=await page_bell(face, detail.item),
-        tags=telling_tags(detail.tags, detail.folder),
-        circles=await face.circles()
-        if detail.from_feed or (detail.audience == "public" and not by.own)
+        bell=await page_watch_button(face, detail.item),
+        tags=informative_tags(detail.tags, detail.folder),
+        circles=await face.joined_circles()
+        if detail.from_feed or (detail.audience == "public" and not author.own)
         else (),
-        usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
-        threads=await threads(face, detail, near, text.html),
-        model_offer=await offered_download(request, detail),
+        usual=await choose_default_readers(request)
+        if detail.from_feed or detail.audience == "public"
+        else None,
+        threads=await build_threads(face, detail, known_people, text.html),
+        model_offer=await offered_model_bytes(request, detail),
         around=await load_question_context(face, detail),
         replying=request.query.get("reply"),
         paging=Paging(page, detail.comment_count),
-        suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
-        with_links=await CommentLinks.of(face, detail),
-        beside=await _beside(face, detail, ref),
-        rating=next((one.value for one in detail.ratings.by if one.own), None),
+        suggested=await asyncio.to_thread(suggestion_blocks, detail.comments) if has_suggestions else {},
+        with_links=await CommentLinks.load(face, detail),
+        beside=await _unmerged_versions(face, detail, ref),
+        rating=next((rating.value for rating in detail.ratings.by if rating.own), None),
         is_picture=detail.media_type in PICTURE_TYPES,
-        players=[(one, player_tag_of(one.media_type)) for one in detail.recordings],
+        players=[(recording, player_tag_of(recording.media_type)) for recording in detail.recordings],
         stages=stages,
         writers=writers,
         digest=digest((digests, stages, writers)),
@@ -132,56 +134,64 @@ async def _item(request: web.Request) -> web.StreamResponse:
         and await face.library.recognition.can_recognise_again(
             (detail.recordings[0] if detail.recordings else detail).id
         ),
-        measures=measures(detail),
+        measures=describe_dimensions(detail),
     )
 
 
-async def _comments_page(request: web.Request) -> int:
+async def _comments_page_number(request: web.Request) -> int:
     if comment := request.query.get("comment"):
         return await request.app[FACE].library.items.find_comment_page(request.match_info["item"], comment)
-    return asked_page(request)
+    return requested_page(request)
 
 
-async def _beside(face: Face, item: ItemDetail, ref: str) -> list[Version]:
+async def _unmerged_versions(face: Face, item: ItemDetail, ref: str) -> list[Version]:
     """List the current versions that could not be merged into the text."""
     if len(item.heads) > len(item.shown) and ref != item.item:
         item = await face.library.items.show(item.item, fetch=False, timeout_s=0)
-    if len(item.heads) < 2 or not (beside := set(item.heads).difference(item.shown)):
+    if len(item.heads) < 2 or not (unmerged_ids := set(item.heads).difference(item.shown)):
         return []
-    return [one for one in (await face.library.items.history(item.item)).versions if one.id in beside]
+    return [
+        version
+        for version in (await face.library.items.history(item.item)).versions
+        if version.id in unmerged_ids
+    ]
 
 
-async def _links(request: web.Request) -> web.StreamResponse:
+async def _show_backlinks(request: web.Request) -> web.StreamResponse:
     """List the pages that link to one."""
-    face, page = request.app[FACE], asked_page(request)
+    face, page = request.app[FACE], requested_page(request)
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
     paging = Paging(page, item.backlink_count)
-    return await render_about(request, "linked.html", item, references=item.backlinks, paging=paging)
+    return await render_item_view(request, "linked.html", item, references=item.backlinks, paging=paging)
 
 
-async def _similar(request: web.Request) -> web.StreamResponse:
+async def _show_similar(request: web.Request) -> web.StreamResponse:
     """List similar pages. The search costs more than the whole view, which asks for `part` afterwards."""
     face, ref = request.app[FACE], request.match_info["item"]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=True)
     if "part" not in request.query:
-        return await render_about(request, "linked.html", item, references=item.related, paging=None)
-    named = {one.title for one in item.backlinks if not one.stranger}
-    named |= {comment.note.title for comment in item.comments if comment.note}
+        return await render_item_view(request, "linked.html", item, references=item.related, paging=None)
+    listed_titles = {backlink.title for backlink in item.backlinks if not backlink.stranger}
+    listed_titles |= {comment.note.title for comment in item.comments if comment.note}
     referrals = item.conversation.referrals if item.conversation else ()
-    others = [
-        related for related in item.related if related.title not in named and related.id not in referrals
+    similar_items = [
+        related
+        for related in item.related
+        if related.title not in listed_titles and related.id not in referrals
     ]
-    return face.render(request, "item/similar.html", references=others)
+    return face.render(request, "item/similar.html", references=similar_items)
 
 
-def _writers(face: Face, item: ItemDetail) -> list[Writer]:
+def _other_writers(face: Face, item: ItemDetail) -> list[Writer]:
     """List the colleagues who have the page open in the editor."""
     return (
-        [] if item.trashed else [one for one in face.library.live.current_writers(item.item) if not one.own]
+        []
+        if item.trashed
+        else [writer for writer in face.library.live.current_writers(item.item) if not writer.own]
     )
 
 
-def _digests(item: ItemDetail) -> tuple[str, str, str]:
+def _view_digests(item: ItemDetail) -> tuple[str, str, str]:
     """Digest the links, the comments and the rest of what a view shows."""
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
@@ -191,22 +201,22 @@ def _digests(item: ItemDetail) -> tuple[str, str, str]:
     )
 
 
-async def _events(request: web.Request) -> web.StreamResponse:
+async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
     items, ref = request.app[FACE].library.items, request.match_info["item"]
-    page = asked_page(request)
+    page = requested_page(request)
 
-    async def current() -> str:
+    async def read_digest() -> str:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
         face = request.app[FACE]
         stages = await face.network.deliveries.stages_of_page(detail)
-        return digest((_digests(detail), stages, _writers(face, detail)))
+        return digest((_view_digests(detail), stages, _other_writers(face, detail)))
 
-    return await send_changes(request, current)
+    return await send_changes(request, read_digest)
 
 
-async def _content(request: web.Request) -> web.StreamResponse:
+async def _send_item_content(request: web.Request) -> web.StreamResponse:
     """The bytes of a content. What a browser could run is saved instead of shown."""
-    first, last = byte_range(request)
+    first, last = read_byte_range(request)
     content = await request.app[FACE].library.items.payload(
         request.match_info["item"],
         timeout_s=_CONTENT_SECONDS,
@@ -214,16 +224,18 @@ async def _content(request: web.Request) -> web.StreamResponse:
         last=last,
         saves="save" in request.query,
     )
-    shown = content.media_type in PICTURE_TYPES or content.media_type.startswith(_IN_PLACE)
+    is_inline = content.media_type in PICTURE_TYPES or content.media_type.startswith(_INLINE_MEDIA_TYPES)
     policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_POLICY
-    return await send_content(request, content, shown=shown and "save" not in request.query, policy=policy)
+    return await send_content(
+        request, content, inline=is_inline and "save" not in request.query, policy=policy
+    )
 
 
-async def _small(request: web.Request) -> web.StreamResponse:
+async def _send_thumbnail(request: web.Request) -> web.StreamResponse:
     """A small picture for lists, or the cover of a recording."""
-    found = await request.app[FACE].library.items.thumbnail(request.match_info["item"])
-    if found is None:
+    thumbnail = await request.app[FACE].library.items.thumbnail(request.match_info["item"])
+    if thumbnail is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")
     return web.Response(
-        body=found, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
+        body=thumbnail, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
     )

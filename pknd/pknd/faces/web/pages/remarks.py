@@ -17,9 +17,9 @@ from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.words import sentence
-from pknd.faces.web.editors.draft_forms import typed_tags
-from pknd.faces.web.face import FACE, Face, field, go_to, own_address
+from pknd.faces.web.common.words import as_sentence
+from pknd.faces.web.editors.draft_forms import parse_tags
+from pknd.faces.web.face import FACE, Face, form_field, local_address, redirect_to
 from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.remarks.quotes import QuoteMissingError
 from pknd.library.remarks.seen_readers import ReadersChangedError
@@ -27,170 +27,178 @@ from pknd.library.remarks.seen_readers import ReadersChangedError
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/items/{item}/comments", _comment),
-        web.post("/items/{item}/rating", _about(_rate)),
-        web.post("/items/{item}/tags", _about(_tag)),
-        web.post("/items/{item}/correct", _about(_correct)),
-        web.post("/items/{item}/share", _share),
-        web.post("/items/{item}/verdict", _verdict),
-        web.get("/unconfirmed", _unconfirmed),
+        web.post("/items/{item}/comments", _post_comment),
+        web.post("/items/{item}/rating", _item_form_handler(_rate_item)),
+        web.post("/items/{item}/tags", _item_form_handler(_change_tags)),
+        web.post("/items/{item}/correct", _item_form_handler(_correct_words)),
+        web.post("/items/{item}/share", _share_item),
+        web.post("/items/{item}/verdict", _post_verdict),
+        web.get("/unconfirmed", _list_unconfirmed),
     ]
 
 
-Act = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
+FormAction = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
 
 
-def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+def _item_form_handler(action: FormAction) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     """Make a handler that applies a form about an item, and returns to that part of the item's view."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
         face, ref = request.app[FACE], request.match_info["item"]
-        fields = await face.form(request)
-        part = await act(face, ref, fields)
-        return go_to(f"/items/{ref}{part}")
+        fields = await face.read_form(request)
+        address_suffix = await action(face, ref, fields)
+        return redirect_to(f"/items/{ref}{address_suffix}")
 
     return handle
 
 
-async def _correct(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+async def _correct_words(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     await face.library.corrections.correct(
-        ref, CorrectRequest(field(fields, "wrong"), field(fields, "right"))
+        ref, CorrectRequest(form_field(fields, "wrong"), form_field(fields, "right"))
     )
     return ""
 
 
-async def _comment(sent: web.Request) -> web.StreamResponse:
-    face, ref = sent.app[FACE], sent.match_info["item"]
-    fields: Mapping[str, Any] = await face.form(sent)
-    if sent.headers.get("Accept") == "application/json":
-        return await _comment_in_place(face, ref, fields)
+async def _post_comment(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields: Mapping[str, Any] = await face.read_form(request)
+    if request.headers.get("Accept") == "application/json":
+        return await _post_comment_as_json(face, ref, fields)
     try:
-        name, warnings = await _write_comment(face, ref, fields)
+        comment_id, warnings = await _write_comment(face, ref, fields)
     except ReadersChangedError as error:
-        return face.render(sent, "unsent.html", status=409, refusal=error, text=field(fields, "text"))
+        return face.render(request, "unsent.html", status=409, refusal=error, text=form_field(fields, "text"))
     except DomainError as error:
         if error.code != ErrorCode.CONFLICT:
             raise
         # A section may wait for a removal. The text must outlast that.
-        kept = {name: field(fields, name) for name in ("edit", "reply_to", "onward")}
-        reason, text = error.line(), field(fields, "text")
+        kept_fields = {
+            comment_id: form_field(fields, comment_id) for comment_id in ("edit", "reply_to", "onward")
+        }
+        reason, text = error.line(), form_field(fields, "text")
         # The quote may have been erased, so neither the form nor the reason repeats it.
         if isinstance(error, QuoteMissingError):
             reason = "the passage has changed since you selected it"
-        if field(fields, "quote"):
+        if form_field(fields, "quote"):
             reason += ". Another try puts your comment on the whole page"
         return face.render(
-            sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
+            request, "comment_refused.html", status=409, ref=ref, kept=kept_fields, reason=reason, text=text
         )
     # Warnings stand at the top. A resolved thread is folded away, and the reader goes on in the text.
-    place = "" if warnings or field(fields, "mark") == RESOLVED else f"#c-{name}"
-    return face.saved(sent, f"/items/{ref}{place}", warnings)
+    fragment = "" if warnings or form_field(fields, "mark") == RESOLVED else f"#c-{comment_id}"
+    return face.redirect_with_warnings(request, f"/items/{ref}{fragment}", warnings)
 
 
-async def _comment_in_place(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:
+async def _post_comment_as_json(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:
     """Answer an editor, which stays open and keeps the words of a refused comment."""
     try:
         _, warnings = await _write_comment(face, ref, fields)
     except DomainError as error:
-        return web.json_response({"saved": False, "message": sentence(error.message)})
-    return web.json_response({"saved": True, "message": " ".join(map(sentence, warnings))})
+        return web.json_response({"saved": False, "message": as_sentence(error.message)})
+    return web.json_response({"saved": True, "message": " ".join(map(as_sentence, warnings))})
 
 
 async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tuple[str, tuple[str, ...]]:
     """Write or change a comment, and return its id with the warnings."""
-    if edited := field(fields, "edit"):
-        changed = await face.library.items.edit(edited, EditRequest(text=field(fields, "text")))
-        name, warnings = edited, changed.warnings
+    if edited_id := form_field(fields, "edit"):
+        changed = await face.library.items.edit(edited_id, EditRequest(text=form_field(fields, "text")))
+        comment_id, warnings = edited_id, changed.warnings
     else:
         # The form has promised the readers of the item that it names. An item's id is its first version's.
-        request = CommentRequest(
-            field(fields, "text"),
-            field(fields, "reply_to") or None,
-            mark=field(fields, "mark") or None,
-            base=tuple(field(fields, "base").split()) or (ref,),
-            quote=field(fields, "quote") or None,
-            before=field(fields, "before"),
-            after=field(fields, "after"),
-            onward=field(fields, "onward") == "yes",
+        comment_request = CommentRequest(
+            form_field(fields, "text"),
+            form_field(fields, "reply_to") or None,
+            mark=form_field(fields, "mark") or None,
+            base=tuple(form_field(fields, "base").split()) or (ref,),
+            quote=form_field(fields, "quote") or None,
+            before=form_field(fields, "before"),
+            after=form_field(fields, "after"),
+            onward=form_field(fields, "onward") == "yes",
         )
-        written = await face.library.remarks.comment(ref, request)
-        name, warnings = written.id, written.warnings
+        written = await face.library.remarks.comment(ref, comment_request)
+        comment_id, warnings = written.id, written.warnings
     # The form has said who reads the comment.
-    return name, tuple(one for one in warnings if not NoticeCode.PASSED_ON.matches(one))
+    return comment_id, tuple(warning for warning in warnings if not NoticeCode.PASSED_ON.matches(warning))
 
 
-async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
-    value = field(fields, "value")
+async def _rate_item(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    value = form_field(fields, "value")
     if value not in {"", "1", "2", "3", "4", "5"}:
         raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
     await face.library.remarks.rate(ref, int(value) if value else None, (ref,))
     return "#useful"
 
 
-async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
-    remove = field(fields, "remove")
-    request = TagRequest(
-        add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
+async def _change_tags(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    remove = form_field(fields, "remove")
+    tag_request = TagRequest(
+        add=parse_tags(form_field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
     )
-    await face.library.remarks.tag(ref, request)
+    await face.library.remarks.tag(ref, tag_request)
     # The field stays open for the next tag.
     return "#tags" if remove else "?tagging#tags"
 
 
-async def _share(sent: web.Request) -> web.StreamResponse:
-    face, ref = sent.app[FACE], sent.match_info["item"]
-    fields = await face.form(sent)
-    request = ShareRequest(
-        field(fields, "to") or "trusted", field(fields, "note").strip(), field(fields, "onward") == "yes"
+async def _share_item(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields = await face.read_form(request)
+    share_request = ShareRequest(
+        form_field(fields, "to") or "trusted",
+        form_field(fields, "note").strip(),
+        form_field(fields, "onward") == "yes",
     )
     try:
-        shared = await face.finding.referrals.share(ref, request)
+        shared = await face.finding.referrals.share(ref, share_request)
     except WriteConflict as error:
-        return _show_write_conflict(sent, error, request.note)
+        return _show_write_conflict(request, error, share_request.note)
     if shared.kind == Kind.QUESTION:
-        return go_to(own_address(field(fields, "back")) or f"/items/{ref}")
+        return redirect_to(local_address(form_field(fields, "back")) or f"/items/{ref}")
     # An entry of a feed has become an item of its own.
-    return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
+    return redirect_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
 
 
-def _show_write_conflict(sent: web.Request, error: WriteConflict, text: str) -> web.StreamResponse:
+def _show_write_conflict(request: web.Request, error: WriteConflict, text: str) -> web.StreamResponse:
     """Give back the words of a refused share or verdict. They are no comment, so no button sends them."""
     if not text:
         raise error
-    ref = sent.match_info["item"]
-    return sent.app[FACE].render(
-        sent, "comment_refused.html", status=409, ref=ref, kept={}, reason=error.line(), text=text
+    ref = request.match_info["item"]
+    return request.app[FACE].render(
+        request, "comment_refused.html", status=409, ref=ref, kept={}, reason=error.line(), text=text
     )
 
 
-async def _verdict(request: web.Request) -> web.StreamResponse:
+async def _post_verdict(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    wanted = CommentRequest(
-        field(fields, "text"),
-        reply_to=field(fields, "answer") or None,
-        mark=field(fields, "mark"),
-        base=tuple(field(fields, "base").split()),
-        onward=field(fields, "onward") == "yes",
+    fields = await face.read_form(request)
+    comment_request = CommentRequest(
+        form_field(fields, "text"),
+        reply_to=form_field(fields, "answer") or None,
+        mark=form_field(fields, "mark"),
+        base=tuple(form_field(fields, "base").split()),
+        onward=form_field(fields, "onward") == "yes",
     )
     try:
-        if field(fields, "keep") and wanted.reply_to:
-            keeping = KeepRequest(wanted.text, wanted.onward)
-            written = await face.finding.kept_notes.keep_note(wanted.reply_to, keeping)
+        if form_field(fields, "keep") and comment_request.reply_to:
+            keep_request = KeepRequest(comment_request.text, comment_request.onward)
+            written = await face.finding.kept_notes.keep_note(comment_request.reply_to, keep_request)
         else:
-            written = await face.library.remarks.comment(request.match_info["item"], wanted)
+            written = await face.library.remarks.comment(request.match_info["item"], comment_request)
     except ReadersChangedError as error:
-        if not wanted.text:
+        if not comment_request.text:
             raise
-        return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
+        return face.render(request, "unsent.html", status=409, refusal=error, text=comment_request.text)
     except WriteConflict as error:
-        return _show_write_conflict(request, error, wanted.text)
-    return face.saved(request, f"/items/{written.item}", written.warnings if wanted.reply_to else ())
+        return _show_write_conflict(request, error, comment_request.text)
+    return face.redirect_with_warnings(
+        request, f"/items/{written.item}", written.warnings if comment_request.reply_to else ()
+    )
 
 
-async def _unconfirmed(request: web.Request) -> web.StreamResponse:
+async def _list_unconfirmed(request: web.Request) -> web.StreamResponse:
     """List a circle's texts that need a verdict."""
     face, circle = request.app[FACE], request.query.get("circle") or None
-    wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
-    found = await face.library.items.list_items(wanted)
-    return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())
+    list_filter = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
+    listing = await face.library.items.list_items(list_filter)
+    return face.render(
+        request, "unconfirmed.html", circle=circle, found=listing, near=await face.known_people()
+    )

@@ -15,121 +15,150 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeView, folder_meant, tree_around, with_destination
-from pknd.faces.web.face import FACE, Face, digest, field
+from pknd.faces.web.common.trees import (
+    SIDEBAR_ROWS,
+    TreeView,
+    expand_destination,
+    load_item_tree,
+    resolve_typed_folder,
+)
+from pknd.faces.web.face import FACE, Face, digest, form_field
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}/readers", _show),
-        web.post("/items/{item}/readers", _change),
-        web.get("/folder/readers", _open_folder),
-        web.post("/folder/readers", _change_folder),
+        web.get("/items/{item}/readers", _show_item_readers),
+        web.post("/items/{item}/readers", _change_item_readers),
+        web.get("/folder/readers", _open_folder_readers),
+        web.post("/folder/readers", _change_folder_readers),
     ]
 
 
-async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
+async def _show_item_readers(request: web.Request, **context: Any) -> web.StreamResponse:
     face = request.app[FACE]
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-    near, circles = await face.speakers(), await face.circles()
-    people = {one.id: near.called(one) for one in near.people if one.trust is Trust.TRUSTED}
-    people = {one.id: near.member(one) for circle in circles for one in circle.members} | people
-    people.pop(near.me.id if near.me else "", None)
-    readers = await face.readers(item, near)
+    known_people, circles = await face.known_people(), await face.joined_circles()
+    people = {
+        person.id: known_people.display_name(person)
+        for person in known_people.people
+        if person.trust is Trust.TRUSTED
+    }
+    people = {
+        member.id: known_people.member_name(member) for circle in circles for member in circle.members
+    } | people
+    people.pop(known_people.me.id if known_people.me else "", None)
+    readers = await face.describe_readers(item, known_people)
     is_own = item.trust is Trust.SELF if item.begun_by is None else item.begun_by.own
     return face.render(
         request,
         "readers.html",
         item=item,
-        tree=await tree_around(face, item, near),
+        tree=await load_item_tree(face, item, known_people),
         readers=readers,
-        circles=[one for one in circles if not one.reader],
+        circles=[circle for circle in circles if not circle.reader],
         people=people,
         is_own=is_own,
-        **told,
+        **context,
     )
 
 
-async def _change(request: web.Request) -> web.StreamResponse:
+async def _change_item_readers(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
-    fields = with_destination(await face.form(request))
-    wanted = _wanted(fields)
-    circles = [one.name for one in await face.circles()]
-    if field(fields, "kind") == "usual" and field(fields, "to") in circles:
-        wanted = replace(wanted, kind=Kind.PAGE)
-    if wanted.audience == field(fields, "circle"):
-        wanted = replace(wanted, keep=False)
+    fields = expand_destination(await face.read_form(request))
+    readers_request = _read_readers_request(fields)
+    circles = [circle.name for circle in await face.joined_circles()]
+    if form_field(fields, "kind") == "usual" and form_field(fields, "to") in circles:
+        readers_request = replace(readers_request, kind=Kind.PAGE)
+    if readers_request.audience == form_field(fields, "circle"):
+        readers_request = replace(readers_request, keep=False)
     try:
-        done, _ = await _if_confirmed(face, ref, await _with_folder(face, wanted, fields), fields)
-    except DomainError as error:
-        return await _show(request, status=422, trouble=error, typed=fields)
-    if done.published is None:
-        return await _show(request, done=done, keeps=wanted.keep, typed=fields)
-    notes = done.plan if done.published.unchanged else done.published.warnings
-    return face.saved(request, f"/items/{done.published.item}", notes)
-
-
-async def _open_folder(request: web.Request) -> web.StreamResponse:
-    return await _show_folder(request, request.query)
-
-
-async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: Any) -> web.StreamResponse:
-    face = request.app[FACE]
-    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move", "plan")}
-    circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
-    wanted = TreeRequest(typed["circle"] or None, folder=typed["path"] or TOP, limit=SIDEBAR_ROWS)
-    tree = TreeView(await face.library.collections.branch(wanted), await face.speakers())
-    return face.render(request, "folder_readers.html", tree=tree, circles=circles, typed=typed, **told)
-
-
-async def _change_folder(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    fields = with_destination(await face.form(request))
-    if "parent" in fields:
-        fields["folder"] = typed_path(f"{field(fields, 'parent')}/{field(fields, 'name')}")[1:]
-    path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
-    try:
-        wanted = await _with_folder(face, wanted, fields)
-        done, is_done = await _if_confirmed(face, path, wanted, fields)
-    except DomainError as error:
-        return await _show_folder(request, fields, status=422, trouble=error)
-    new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2])
-    if not is_done:
-        [there] = await face.library.collections.list_folders(
-            [TreeRequest(wanted.audience, folder=new_path, limit=1)]
+        result, _ = await _apply_if_confirmed(
+            face, ref, await _with_resolved_folder(face, readers_request, fields), fields
         )
-        return await _show_folder(request, fields, done=done, there=there)
-    notes = [f'"{one.title}" stays: {one.reason}' for one in done.left]
-    notes += dict.fromkeys(
-        f'"{one.title}": {warning}' if done.updates else warning
-        for one in done.moved
-        for warning in one.warnings
+    except DomainError as error:
+        return await _show_item_readers(request, status=422, trouble=error, typed=fields)
+    if result.published is None:
+        return await _show_item_readers(request, done=result, keeps=readers_request.keep, typed=fields)
+    messages = result.plan if result.published.unchanged else result.published.warnings
+    return face.redirect_with_warnings(request, f"/items/{result.published.item}", messages)
+
+
+async def _open_folder_readers(request: web.Request) -> web.StreamResponse:
+    return await _show_folder_readers(request, request.query)
+
+
+async def _show_folder_readers(
+    request: web.Request, fields: Mapping[str, Any], **context: Any
+) -> web.StreamResponse:
+    face = request.app[FACE]
+    typed_values = {
+        name: form_field(fields, name) for name in ("circle", "path", "to", "folder", "keep", "move", "plan")
+    }
+    circles = [circle for circle in await face.writable_circles() if circle.name != typed_values["circle"]]
+    tree_request = TreeRequest(
+        typed_values["circle"] or None, folder=typed_values["path"] or TOP, limit=SIDEBAR_ROWS
     )
-    place = {"circle": wanted.audience, "path": new_path if done.moved else TOP}
-    return face.saved(request, f"/folder?{urlencode(place)}", notes)
+    tree = TreeView(await face.library.collections.branch(tree_request), await face.known_people())
+    return face.render(
+        request, "folder_readers.html", tree=tree, circles=circles, typed=typed_values, **context
+    )
 
 
-async def _if_confirmed(
-    face: Face, ref: str, wanted: ReadersRequest, fields: Mapping[str, Any]
+async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = expand_destination(await face.read_form(request))
+    if "parent" in fields:
+        fields["folder"] = typed_path(f"{form_field(fields, 'parent')}/{form_field(fields, 'name')}")[1:]
+    path, readers_request = (
+        form_field(fields, "path"),
+        replace(_read_readers_request(fields), circle=form_field(fields, "circle")),
+    )
+    try:
+        readers_request = await _with_resolved_folder(face, readers_request, fields)
+        result, is_applied = await _apply_if_confirmed(face, path, readers_request, fields)
+    except DomainError as error:
+        return await _show_folder_readers(request, fields, status=422, trouble=error)
+    new_path = typed_path(readers_request.folder or path.rstrip("/").rpartition("/")[2])
+    if not is_applied:
+        [target_folder] = await face.library.collections.list_folders(
+            [TreeRequest(readers_request.audience, folder=new_path, limit=1)]
+        )
+        return await _show_folder_readers(request, fields, done=result, there=target_folder)
+    messages = [f'"{page.title}" stays: {page.reason}' for page in result.left]
+    messages += dict.fromkeys(
+        f'"{page.title}": {warning}' if result.updates else warning
+        for page in result.moved
+        for warning in page.warnings
+    )
+    destination = {"circle": readers_request.audience, "path": new_path if result.moved else TOP}
+    return face.redirect_with_warnings(request, f"/folder?{urlencode(destination)}", messages)
+
+
+async def _apply_if_confirmed(
+    face: Face, ref: str, readers_request: ReadersRequest, fields: Mapping[str, Any]
 ) -> tuple[ReadersChanged, bool]:
     """Plan a change, and carry it out if the form has the user's yes. Also tell whether it had."""
-    change = face.library.audience_changer.change
-    planned = await change(ref, replace(wanted, dry_run=True, others=True))
+    change_readers = face.library.audience_changer.change
+    planned = await change_readers(ref, replace(readers_request, dry_run=True, others=True))
     # The yes is for the plan that was shown. A comment or a member may have come since.
-    if field(fields, "plan") != digest(planned.plan):
+    if form_field(fields, "plan") != digest(planned.plan):
         return planned, False
-    wanted = replace(wanted, signatures="signatures" in fields)
-    return await change(ref, replace(wanted, confirmed=True, others=planned.erases or wanted.keep)), True
+    readers_request = replace(readers_request, signatures="signatures" in fields)
+    return await change_readers(
+        ref, replace(readers_request, confirmed=True, others=planned.erases or readers_request.keep)
+    ), True
 
 
-async def _with_folder(face: Face, wanted: ReadersRequest, fields: Mapping[str, Any]) -> ReadersRequest:
-    folder = await folder_meant(face, wanted.audience, field(fields, "folder").strip())
-    return replace(wanted, folder=folder or None)
+async def _with_resolved_folder(
+    face: Face, readers_request: ReadersRequest, fields: Mapping[str, Any]
+) -> ReadersRequest:
+    folder = await resolve_typed_folder(face, readers_request.audience, form_field(fields, "folder").strip())
+    return replace(readers_request, folder=folder or None)
 
 
-def _wanted(fields: Mapping[str, Any]) -> ReadersRequest:
+def _read_readers_request(fields: Mapping[str, Any]) -> ReadersRequest:
     return ReadersRequest(
-        field(fields, "to"),
-        kind={"note": Kind.NOTE, "page": Kind.PAGE}.get(field(fields, "kind")),
-        keep=bool(field(fields, "keep")),
+        form_field(fields, "to"),
+        kind={"note": Kind.NOTE, "page": Kind.PAGE}.get(form_field(fields, "kind")),
+        keep=bool(form_field(fields, "keep")),
     )

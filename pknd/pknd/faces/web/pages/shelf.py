@@ -6,35 +6,39 @@ from urllib.parse import quote
 
 from aiohttp import web
 
-from pknd.faces.web.face import FACE, field, own_address
+from pknd.faces.web.face import FACE, form_field, local_address
 from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/viewed", _viewed),
-        web.post("/items/{item}/favourite", _mark),
-        web.post("/items/{item}/pin", _mark),
-        web.post("/items/{item}/template", _mark),
+        web.get("/viewed", _show_recently_viewed),
+        web.post("/items/{item}/favourite", _set_mark),
+        web.post("/items/{item}/pin", _set_mark),
+        web.post("/items/{item}/template", _set_mark),
     ]
 
 
-async def _viewed(request: web.Request) -> web.StreamResponse:
+async def _show_recently_viewed(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     viewed = await face.library.shelf.recently_viewed()
-    places = await face.library.collections.folder_labels({(one.audience, one.folder) for one in viewed})
-    return face.render(request, "viewed.html", viewed=viewed, places=places)
+    folder_labels = await face.library.collections.folder_labels(
+        {(page.audience, page.folder) for page in viewed}
+    )
+    return face.render(request, "viewed.html", viewed=viewed, places=folder_labels)
 
 
-async def _mark(request: web.Request) -> web.StreamResponse:
+async def _set_mark(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
-    fields, notes = await face.form(request), []
-    wanted = field(fields, "wanted") == "yes"
+    fields, messages = await face.read_form(request), []
+    is_marked = form_field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
-        await face.library.shelf.set_pinned(ref, enabled=wanted)
+        await face.library.shelf.set_pinned(ref, enabled=is_marked)
     elif request.path.endswith("/template"):
-        await face.library.shelf.set_pinned(ref, enabled=wanted, mark_folder=TEMPLATES_FOLDER)
-        notes = ["the team finds it under “New from template” now"] * wanted
+        await face.library.shelf.set_pinned(ref, enabled=is_marked, mark_folder=TEMPLATES_FOLDER)
+        messages = ["the team finds it under “New from template” now"] * is_marked
     else:
-        await face.library.shelf.set_favourite(ref, enabled=wanted)
-    return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)
+        await face.library.shelf.set_favourite(ref, enabled=is_marked)
+    return face.redirect_with_warnings(
+        request, local_address(form_field(fields, "back")) or f"/items/{quote(ref, safe='')}", messages
+    )

@@ -26,35 +26,35 @@ from pkn_protocol.control.sign_offs import (
     SignRequest,
 )
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, field
-from pknd.faces.web.pages.formatted import formatted_changes
-from pknd.faces.web.pages.versions import render_about
+from pknd.faces.web.face import FACE, form_field
+from pknd.faces.web.pages.formatted import format_changes
+from pknd.faces.web.pages.versions import render_item_view
 
-_WAIT_SECONDS = 10.0
-_CHANGED = "it changed while you were reading, so nothing is signed yet; read it again, then sign"
+_FETCH_SECONDS = 10.0
+_CHANGED_WARNING = "it changed while you were reading, so nothing is signed yet; read it again, then sign"
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}/signed", _record),
-        web.get("/items/{item}/signed/table", _table),
-        web.get("/items/{item}/signed/proof", _proof),
-        web.get("/items/{item}/since", _since),
-        web.get("/items/{item}/ask", _asking),
-        web.post("/items/{item}/ask", _ask),
-        web.post("/items/{item}/sign", _sign),
-        web.post("/items/{item}/approve", partial(_sign, approves=True)),
-        web.post("/items/{item}/remind", _remind),
-        web.post("/items/{item}/end-request", _end),
+        web.get("/items/{item}/signed", _show_record),
+        web.get("/items/{item}/signed/table", _export_table),
+        web.get("/items/{item}/signed/proof", _export_proof),
+        web.get("/items/{item}/since", _show_changes_since),
+        web.get("/items/{item}/ask", _show_ask_form),
+        web.post("/items/{item}/ask", _ask_to_read),
+        web.post("/items/{item}/sign", _sign_or_approve),
+        web.post("/items/{item}/approve", partial(_sign_or_approve, is_approval=True)),
+        web.post("/items/{item}/remind", _remind_readers),
+        web.post("/items/{item}/end-request", _end_request),
     ]
 
 
-async def _item(request: web.Request, *, fetch: bool = False) -> ItemDetail:
+async def _load_item(request: web.Request, *, fetch: bool = False) -> ItemDetail:
     items, ref = request.app[FACE].library.items, request.match_info["item"]
-    return await items.show(ref, fetch=fetch, timeout_s=_WAIT_SECONDS if fetch else 0)
+    return await items.show(ref, fetch=fetch, timeout_s=_FETCH_SECONDS if fetch else 0)
 
 
-def _choice(request: web.Request) -> RequestChoice:
+def _read_request_choice(request: web.Request) -> RequestChoice:
     return RequestChoice(request.query.get("request") or None)
 
 
@@ -62,138 +62,161 @@ def _today(request: web.Request) -> date:
     return datetime.fromtimestamp(request.app[FACE].now() / 1000).date()
 
 
-async def _record(request: web.Request) -> web.StreamResponse:
-    record = await request.app[FACE].library.sign_offs.report(request.match_info["item"], _choice(request))
+async def _show_record(request: web.Request) -> web.StreamResponse:
+    record = await request.app[FACE].library.sign_offs.report(
+        request.match_info["item"], _read_request_choice(request)
+    )
     due = record.request and record.request.due
-    return await render_about(
+    return await render_item_view(
         request,
         "sign_offs/record.html",
-        await _item(request),
+        await _load_item(request),
         record=record,
         days_left=(date.fromisoformat(due) - _today(request)).days if due else None,
         said={"times": CLAIMED_TIMES, "table": TABLE_REVEALS, "file": FILE_REVEALS},
     )
 
 
-async def _table(request: web.Request) -> web.StreamResponse:
+async def _export_table(request: web.Request) -> web.StreamResponse:
     table = await request.app[FACE].library.sign_offs.export_table(
-        request.match_info["item"], _choice(request)
+        request.match_info["item"], _read_request_choice(request)
     )
-    return _download(table, "text/csv")
+    return _download_response(table, "text/csv")
 
 
-async def _proof(request: web.Request) -> web.StreamResponse:
-    wanted = ProofRequest(request.query.get("version"))
-    proof = await request.app[FACE].library.sign_offs.export_proof(request.match_info["item"], wanted)
-    return _download(proof, "application/jsonl")
+async def _export_proof(request: web.Request) -> web.StreamResponse:
+    proof_request = ProofRequest(request.query.get("version"))
+    proof = await request.app[FACE].library.sign_offs.export_proof(request.match_info["item"], proof_request)
+    return _download_response(proof, "application/jsonl")
 
 
-def _download(file: Exported, media_type: str) -> web.Response:
+def _download_response(file: Exported, media_type: str) -> web.Response:
     headers = {"Content-Disposition": f"attachment; filename*=UTF-8''{quote(file.name, safe='')}"}
     return web.Response(text=file.content, content_type=media_type, charset="utf-8", headers=headers)
 
 
-async def _since(request: web.Request) -> web.StreamResponse:
+async def _show_changes_since(request: web.Request) -> web.StreamResponse:
     """Compare the text with the one that the user signed, an admin approved, or a request names."""
-    face, item = request.app[FACE], await _item(request, fetch=True)
-    standing, what = item.sign_offs, request.query.get("what", "own")
-    said = {} if standing is None else {"own": standing.own, "approval": standing.approval}
-    requests = {} if standing is None else {one.id: one for one in standing.requests}
-    if (earlier := said.get(what) or requests.get(what)) is None:
+    face, item = request.app[FACE], await _load_item(request, fetch=True)
+    sign_off_state, baseline_name = item.sign_offs, request.query.get("what", "own")
+    signatures = (
+        {} if sign_off_state is None else {"own": sign_off_state.own, "approval": sign_off_state.approval}
+    )
+    requests = (
+        {}
+        if sign_off_state is None
+        else {read_request.id: read_request for read_request in sign_off_state.requests}
+    )
+    if (baseline := signatures.get(baseline_name) or requests.get(baseline_name)) is None:
         raise DomainError(ErrorCode.CONFLICT, "there is no signed version to compare it with")
-    before = await face.library.items.show_versions(earlier.text.versions, timeout_s=_WAIT_SECONDS)
-    return await _changes(request, before, item, earlier)
+    before = await face.library.items.show_versions(baseline.text.versions, timeout_s=_FETCH_SECONDS)
+    return await _render_changes(request, before, item, baseline)
 
 
-async def _changes(
-    request: web.Request, before: ItemDetail, item: ItemDetail, earlier: object, *, began: bool = False
+async def _render_changes(
+    request: web.Request,
+    before: ItemDetail,
+    item: ItemDetail,
+    baseline: object,
+    *,
+    changed_while_reading: bool = False,
 ) -> web.StreamResponse:
     face = request.app[FACE]
     is_text = before.text is not None and item.text is not None
-    return await render_about(
+    return await render_item_view(
         request,
         "sign_offs/since.html",
         item,
-        earlier=earlier,
+        earlier=baseline,
         before=before,
-        began=began,
+        began=changed_while_reading,
         is_text=is_text,
-        text=await formatted_changes(face, before, item) if is_text else None,
+        text=await format_changes(face, before, item) if is_text else None,
     )
 
 
-async def _asking(request: web.Request, **refused: Any) -> web.StreamResponse:
-    face, item = request.app[FACE], await _item(request, fetch=True)
+async def _show_ask_form(request: web.Request, **context: Any) -> web.StreamResponse:
+    face, item = request.app[FACE], await _load_item(request, fetch=True)
     if item.sign_offs is None or not item.sign_offs.may_ask:
         raise DomainError(ErrorCode.NOT_YOURS, "only a team's writers and admins can ask others to read")
-    again, standing = request.query.get("again"), item.sign_offs
-    earlier = (one for one in standing.requests if (one.id == again if again else one.asker.own))
-    return await render_about(
+    repeated_id, sign_off_state = request.query.get("again"), item.sign_offs
+    earlier_requests = (
+        read_request
+        for read_request in sign_off_state.requests
+        if (read_request.id == repeated_id if repeated_id else read_request.asker.own)
+    )
+    return await render_item_view(
         request,
         "sign_offs/ask.html",
         item,
         members=await face.library.sign_offs.members(item.item),
-        earlier=next(earlier, None),
-        again=bool(again),
+        earlier=next(earlier_requests, None),
+        again=bool(repeated_id),
         today=_today(request).isoformat(),
-        **refused,
+        **context,
     )
 
 
-async def _ask(request: web.Request) -> web.StreamResponse:
+async def _ask_to_read(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    wanted = AskRequest(
+    fields = await face.read_form(request)
+    ask_request = AskRequest(
         tuple(map(str, fields.getall("person", ()))),
-        field(fields, "due") or None,
-        field(fields, "note"),
+        form_field(fields, "due") or None,
+        form_field(fields, "note"),
         again="again" in fields,
-        shown=tuple(field(fields, "base").split()),
+        shown=tuple(form_field(fields, "base").split()),
     )
     try:
-        written = await face.library.sign_offs.ask_to_read(request.match_info["item"], wanted)
+        written = await face.library.sign_offs.ask_to_read(request.match_info["item"], ask_request)
     except DomainError as error:
-        return await _asking(request, status=422, refusal=error, typed=wanted)
-    return _to_record(request, written)
+        return await _show_ask_form(request, status=422, refusal=error, typed=ask_request)
+    return _redirect_to_record(request, written)
 
 
-async def _sign(request: web.Request, *, approves: bool = False) -> web.StreamResponse:
+async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    shown, began = (tuple(field(fields, name).split()) for name in ("base", "began"))
-    if began and set(began) != set(shown):
-        item = await _item(request, fetch=True)
+    fields = await face.read_form(request)
+    shown_versions, opened_versions = (tuple(form_field(fields, name).split()) for name in ("base", "began"))
+    if opened_versions and set(opened_versions) != set(shown_versions):
+        item = await _load_item(request, fetch=True)
         try:
-            before = await face.library.items.show_versions(began, timeout_s=_WAIT_SECONDS)
+            before = await face.library.items.show_versions(opened_versions, timeout_s=_FETCH_SECONDS)
         except DomainError:
             before = None
         if before is None or before.text is None or item.text is None:
-            return face.saved(request, f"/items/{item.item}", [_CHANGED])
-        if (before.title, before.text, before.url) != (item.title, item.text, item.url) or set(shown) != set(
-            item.shown or [item.id]
-        ):
-            return await _changes(request, before, item, {"mark": APPROVED if approves else READ}, began=True)
-    sign = face.library.sign_offs.approve if approves else face.library.sign_offs.sign
-    written = await sign(request.match_info["item"], SignRequest(shown))
-    return face.saved(request, f"/items/{written.item}", written.warnings)
+            return face.redirect_with_warnings(request, f"/items/{item.item}", [_CHANGED_WARNING])
+        if (before.title, before.text, before.url) != (item.title, item.text, item.url) or set(
+            shown_versions
+        ) != set(item.shown or [item.id]):
+            return await _render_changes(
+                request, before, item, {"mark": APPROVED if is_approval else READ}, changed_while_reading=True
+            )
+    sign = face.library.sign_offs.approve if is_approval else face.library.sign_offs.sign
+    written = await sign(request.match_info["item"], SignRequest(shown_versions))
+    return face.redirect_with_warnings(request, f"/items/{written.item}", written.warnings)
 
 
-async def _remind(request: web.Request) -> web.StreamResponse:
+async def _remind_readers(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
+    fields = await face.read_form(request)
     people = tuple(map(str, fields.getall("person", ())))
-    wanted = RemindRequest(field(fields, "request") or None, people, share="share" in fields)
-    written = await face.library.sign_offs.remind(request.match_info["item"], wanted)
-    return _to_record(request, written, wanted.request)
+    remind_request = RemindRequest(form_field(fields, "request") or None, people, share="share" in fields)
+    written = await face.library.sign_offs.remind(request.match_info["item"], remind_request)
+    return _redirect_to_record(request, written, remind_request.request)
 
 
-async def _end(request: web.Request) -> web.StreamResponse:
+async def _end_request(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    choice = RequestChoice(field(await face.form(request), "request") or None)
+    choice = RequestChoice(form_field(await face.read_form(request), "request") or None)
     written = await face.library.sign_offs.end_request(request.match_info["item"], choice)
-    return _to_record(request, written, choice.request)
+    return _redirect_to_record(request, written, choice.request)
 
 
-def _to_record(request: web.Request, written: SignOffWritten, chosen: str | None = None) -> web.Response:
-    query = f"?request={quote(chosen, safe='')}" if chosen else ""
-    return request.app[FACE].saved(request, f"/items/{written.item}/signed{query}", written.warnings)
+def _redirect_to_record(
+    request: web.Request, written: SignOffWritten, request_id: str | None = None
+) -> web.Response:
+    query = f"?request={quote(request_id, safe='')}" if request_id else ""
+    return request.app[FACE].redirect_with_warnings(
+        request, f"/items/{written.item}/signed{query}", written.warnings
+    )

@@ -11,45 +11,47 @@ from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, READ, tally
 from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
 from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, CheckedProof, check_proof
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.large_files import sent_file
+from pknd.faces.web.common.large_files import read_uploaded_file
 from pknd.faces.web.face import FACE, Face
 
-_SHOWN_BYTES = 2 * 1024 * 1024
+_MAX_SHOWN_BYTES = 2 * 1024 * 1024
 """Of a signed text. A longer one would stall the tab."""
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/signatures", _show), web.post("/signatures", _show)]
+    return [web.get("/signatures", _show_check_page), web.post("/signatures", _show_check_page)]
 
 
-async def _show(request: web.Request) -> web.StreamResponse:
-    face, trouble, result = request.app[FACE], None, {}
+async def _show_check_page(request: web.Request) -> web.StreamResponse:
+    face, failure, result = request.app[FACE], None, {}
     if request.method == "POST":
         try:
-            proven = await _check(request)
-            result = _shown(proven) | {"exporter": await _known_person(face, proven.file.exporter)}
+            proof = await _check_upload(request)
+            result = _result_context(proof) | {
+                "exporter": await _describe_known_person(face, proof.file.exporter)
+            }
         except DomainError as error:
-            trouble = error
+            failure = error
     return face.render(
         request,
         "sign_offs/check.html",
-        status=422 if trouble else 200,
+        status=422 if failure else 200,
         is_new=await face.library.identity.needs_name(),
-        trouble=trouble,
+        trouble=failure,
         result=result,
     )
 
 
-async def _check(request: web.Request) -> CheckedProof:
+async def _check_upload(request: web.Request) -> CheckedProof:
     chunks, size = [], 0
-    async for chunk in await sent_file(request):
+    async for chunk in await read_uploaded_file(request):
         chunks.append(chunk)
         if (size := size + len(chunk)) > MAX_FILE_BYTES:
             raise DomainError("bad-signatures", "the file is larger than any file of signatures")
     data = await asyncio.to_thread(b"".join, chunks)
     if not is_proof_file(start := data[:HEADER_BYTES]):
-        table = "this is the table of who has read it, and has no signatures to check"
-        message = table if is_readers_table(start) else "this is no file of signatures"
+        table_message = "this is the table of who has read it, and has no signatures to check"
+        message = table_message if is_readers_table(start) else "this is no file of signatures"
         raise DomainError("bad-signatures", message, "ask for the file whose name ends in .jsonl")
     try:
         return await asyncio.to_thread(check_proof, data)
@@ -59,29 +61,29 @@ async def _check(request: web.Request) -> CheckedProof:
         ) from None
 
 
-async def _known_person(face: Face, key: str) -> str | None:
+async def _describe_known_person(face: Face, key: str) -> str | None:
     """Name the user, a friend or a colleague by their key, whatever name the file gives."""
-    near = await face.speakers()
-    if (person := near[key]) is None or person.trust is Trust.BLOCKED:
+    known_people = await face.known_people()
+    if (person := known_people[key]) is None or person.trust is Trust.BLOCKED:
         return None
     if person.trust is Trust.SELF:
         return "you"
-    name = person.petname or person.member_name or near.called(person)
+    name = person.petname or person.member_name or known_people.display_name(person)
     if person.circles:
         return f"“{name}”, who is with you in {', '.join(person.circles)}"
     return f"“{name}”, whom you trust" if person.trust is Trust.TRUSTED else None
 
 
-def _shown(proven: CheckedProof) -> dict[str, object]:
-    marks = [signed.mark for signed in proven.file.marks]
-    is_text = [len(content) <= _SHOWN_BYTES and b"\0" not in content for content in proven.contents]
+def _result_context(proof: CheckedProof) -> dict[str, object]:
+    marks = [signed.mark for signed in proof.file.marks]
+    showable = [len(content) <= _MAX_SHOWN_BYTES and b"\0" not in content for content in proof.contents]
     return {
-        "file": proven.file,
+        "file": proof.file,
         "tally": tally(marks.count(READ), marks.count(APPROVED)),
         "acts": {READ: "Read it", APPROVED: "Approved"},
         "texts": [
             content.decode(errors="replace") if is_shown else None
-            for content, is_shown in zip(proven.contents, is_text, strict=True)
+            for content, is_shown in zip(proof.contents, showable, strict=True)
         ],
         "proves": CHECK_PROVES,
     }

@@ -14,72 +14,96 @@ from pkn_protocol.control.threads import in_threads, standing, unfolded, without
 from pkn_protocol.values import value_class
 from pknd.base.memo import Slot
 from pknd.faces.web.common.words import Speaker
-from pknd.faces.web.face import Face, Near
+from pknd.faces.web.face import Face, KnownPeople
 from pknd.formats.html.passages import HighlightedHtml, highlight_quotes
 from pknd.library.remarks.quotes import to_record_quote, with_quote_state
 
 
 @value_class
-class Said:
-    """A comment in its thread, whose first comment is `first`. `to` is the person whom it answers."""
+class ThreadedComment:
+    """A comment in its thread, whose first comment is `thread_id`.
+
+    `addressee` is the person whom it answers.
+    """
 
     comment: Comment
-    by: Speaker
-    to: Speaker | None
-    standing: str
-    first: str
+    author: Speaker
+    addressee: Speaker | None
+    label: str
+    thread_id: str
 
 
 @value_class
 class Threads:
-    """`folded` and `resolved` are shown when asked for. `text` has HTML, and keys of `beside`."""
+    """`folded` and `resolved` are shown when asked for. `text_parts` has HTML, and keys of `in_margin`."""
 
-    shown: tuple[Said, ...]
-    folded: tuple[Said, ...]
-    resolved: tuple[Said, ...]
-    beside: Mapping[str, Sequence[Said]]
-    text: Sequence[Markup | tuple[str, ...]]
+    shown: tuple[ThreadedComment, ...]
+    folded: tuple[ThreadedComment, ...]
+    resolved: tuple[ThreadedComment, ...]
+    in_margin: Mapping[str, Sequence[ThreadedComment]]
+    text_parts: Sequence[Markup | tuple[str, ...]]
 
 
-async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None) -> Threads:
+async def build_threads(
+    face: Face, item: ItemDetail, known_people: KnownPeople, html: Markup | None
+) -> Threads:
     """Order comments: the threads of near people first, and answers below what they answer."""
     quotes = face.library.remarks.quotes
     if html is None:
         item = await quotes.locate_quotes(item)
-    said = _ordered(item, near)
-    visible = unfolded([one.comment for one in said]) | {one.answer for one in item.verdicts}
-    resolved = {one.first for one in said if one.comment.resolved and one.first in visible}
-    wanted = {one.first for one in said if one.comment.quote and one.first in visible} - resolved
-    marked = HighlightedHtml(() if html is None else (html,), {})
-    if html is not None and wanted:
-        marked = await _highlighted(face, html, [one.comment for one in said if one.comment.id in wanted])
-    shown, folded, done = list[Said](), list[Said](), list[Said]()
-    beside = {name: list[Said]() for name in marked.passage_texts}
-    for one in said:
-        comment = one.comment
-        if html is not None and comment.quote and comment.id in wanted:
+    threaded_comments = _order_comments(item, known_people)
+    visible_ids = unfolded([threaded.comment for threaded in threaded_comments]) | {
+        verdict.answer for verdict in item.verdicts
+    }
+    resolved_ids = {
+        threaded.thread_id
+        for threaded in threaded_comments
+        if threaded.comment.resolved and threaded.thread_id in visible_ids
+    }
+    quoting_ids = {
+        threaded.thread_id
+        for threaded in threaded_comments
+        if threaded.comment.quote and threaded.thread_id in visible_ids
+    } - resolved_ids
+    marked_text = HighlightedHtml(() if html is None else (html,), {})
+    if html is not None and quoting_ids:
+        marked_text = await _highlight_passages(
+            face,
+            html,
+            [threaded.comment for threaded in threaded_comments if threaded.comment.id in quoting_ids],
+        )
+    shown, folded, resolved = list[ThreadedComment](), list[ThreadedComment](), list[ThreadedComment]()
+    in_margin = {thread_id: list[ThreadedComment]() for thread_id in marked_text.passage_texts}
+    for threaded in threaded_comments:
+        comment = threaded.comment
+        if html is not None and comment.quote and comment.id in quoting_ids:
             comment = replace(
-                comment, quote=with_quote_state(comment.quote, marked.passage_texts.get(comment.id), item)
+                comment,
+                quote=with_quote_state(comment.quote, marked_text.passage_texts.get(comment.id), item),
             )
-        place = done if one.first in resolved else beside.get(one.first, shown)
-        (place if comment.id in visible else folded).append(replace(one, comment=comment))
-    return Threads(tuple(shown), tuple(folded), tuple(done), beside, marked.parts)
+        group = resolved if threaded.thread_id in resolved_ids else in_margin.get(threaded.thread_id, shown)
+        (group if comment.id in visible_ids else folded).append(replace(threaded, comment=comment))
+    return Threads(tuple(shown), tuple(folded), tuple(resolved), in_margin, marked_text.parts)
 
 
-def _ordered(item: ItemDetail, near: Near) -> list[Said]:
-    speakers = {comment.id: near.commenter(comment) for comment in item.comments}
-    said, first = [], ""
+def _order_comments(item: ItemDetail, known_people: KnownPeople) -> list[ThreadedComment]:
+    speakers = {comment.id: known_people.comment_speaker(comment) for comment in item.comments}
+    threaded_comments, thread_id = [], ""
     for depth, comment in in_threads(without_decisions(item.comments), item.verdicts):
-        first = first if depth else comment.id
-        to = speakers.get(comment.reply_to or "")
-        said.append(Said(comment, speakers[comment.id], to, standing(comment, item.verdicts), first))
-    return said
+        thread_id = thread_id if depth else comment.id
+        addressee = speakers.get(comment.reply_to or "")
+        threaded_comments.append(
+            ThreadedComment(
+                comment, speakers[comment.id], addressee, standing(comment, item.verdicts), thread_id
+            )
+        )
+    return threaded_comments
 
 
-async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> HighlightedHtml:
-    quotes = {one.id: to_record_quote(one.quote) for one in comments if one.quote}
+async def _highlight_passages(face: Face, html: Markup, comments: Sequence[Comment]) -> HighlightedHtml:
+    quotes = {comment.id: to_record_quote(comment.quote) for comment in comments if comment.quote}
     slot: Slot[HighlightedHtml] = face.library.items.memo.slot(
         ("highlighted", html), stamp=tuple(quotes.items())
     )
-    size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
+    size = 2 * len(html) + 3 * sum(len(quote.exact) for quote in quotes.values())
     return slot.value or slot.keep(await asyncio.to_thread(highlight_quotes, html, quotes), size)

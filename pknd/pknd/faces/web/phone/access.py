@@ -21,32 +21,32 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.listening import listen
-from pknd.faces.web.phone.certificate import keep_certificate
-from pknd.faces.web.phone.paired import CODE_SECONDS, PairedBrowsers
+from pknd.faces.web.phone.certificate import ensure_certificate
+from pknd.faces.web.phone.paired import PAIRING_CODE_SECONDS, PairedBrowsers
 from pknd.network.port_mapping.router import default_route
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
 PHONE_PORT = PAGE_PORT + 1
-_EVERYWHERE = "0.0.0.0"  # noqa: S104 - a laptop's address changes while the daemon runs
+_ALL_INTERFACES = "0.0.0.0"  # noqa: S104 - a laptop's address changes while the daemon runs
 
 
 class PhoneAccess:
-    """Pairing, listing and removing of browsers. `application` makes the server's application."""
+    """Pairing, listing and removing of browsers. `make_app` makes the server's application."""
 
     def __init__(
-        self, env: Environment, config: ConfigFile, application: Callable[[], Awaitable[web.Application]]
+        self, env: Environment, config: ConfigFile, make_app: Callable[[], Awaitable[web.Application]]
     ) -> None:
-        self._env, self._config, self._application = env, config, application
+        self._env, self._config, self._make_app = env, config, make_app
         self.paired = PairedBrowsers(env)
-        self._host = _host_for(config.config.listen.host)
+        self._host = _choose_listen_host(config.config.listen.host)
         self._runner: web.AppRunner | None = None
         self._tls: ssl.SSLContext | None = None
         self._pairing: Pairing | None = None
         self._problem = ""
         self._tasks = Tasks()
-        self._expiry: asyncio.TimerHandle | None = None
-        self._turn = asyncio.Lock()
+        self._expiry_timer: asyncio.TimerHandle | None = None
+        self._lock = asyncio.Lock()
 
     @property
     def outer_address(self) -> str | None:
@@ -59,7 +59,7 @@ class PhoneAccess:
 
     async def resume(self) -> None:
         """Serve the browsers that were paired earlier. A failure is an alert, and the daemon starts."""
-        async with self._turn:
+        async with self._lock:
             if self.paired.phones and self._runner is None:
                 try:
                     await self._serve([], [self.paired.port])
@@ -77,72 +77,81 @@ class PhoneAccess:
         Raises:
             DomainError: this machine is in no network, or no port can be had.
         """
-        outer = self.outer_address
-        hosts = [urlsplit(outer).hostname or ""] if outer else await self._hosts()
+        outer_address = self.outer_address
+        hosts = [urlsplit(outer_address).hostname or ""] if outer_address else await self._served_hosts()
         if not hosts:
             raise DomainError(
                 ErrorCode.CONFLICT,
                 "this computer is in no network",
                 "connect it to the network of your phone",
             )
-        async with self._turn:
+        async with self._lock:
             fingerprint = await self._serve(hosts, [self.paired.port or PHONE_PORT, 0])
             code, expires = self.paired.new_code()
-            first, *others = (
-                f"{site}/pair/{code}" for site in ([outer] if outer else map(self._site, hosts))
+            url, *other_urls = (
+                f"{site}/pair/{code}"
+                for site in ([outer_address] if outer_address else map(self._site_url, hosts))
             )
-            proxy_to = self._site(HOST if self._host == _EVERYWHERE else self._host) if outer else None
-            self._pairing = Pairing(first, expires, fingerprint, tuple(others), proxy_to)
-            if self._expiry is not None:
-                self._expiry.cancel()
-            self._expiry = asyncio.get_running_loop().call_later(
-                CODE_SECONDS, lambda: self._tasks.begin(self.cancel())
+            proxy_to = (
+                self._site_url(HOST if self._host == _ALL_INTERFACES else self._host)
+                if outer_address
+                else None
+            )
+            self._pairing = Pairing(url, expires, fingerprint, tuple(other_urls), proxy_to)
+            if self._expiry_timer is not None:
+                self._expiry_timer.cancel()
+            self._expiry_timer = asyncio.get_running_loop().call_later(
+                PAIRING_CODE_SECONDS, lambda: self._tasks.begin(self.cancel_pairing())
             )
             return self._pairing
 
-    async def cancel(self) -> None:
+    async def cancel_pairing(self) -> None:
         """End the code."""
-        self.paired.end_code()
+        self.paired.invalidate_code()
         await self._close_if_unused()
 
     async def phones(self) -> Phones:
-        served = {self.outer_address, *map(self._site, await self._hosts())} if self._runner else set()
-        return Phones(tuple(replace(one, reachable=one.address in served) for one in self.paired.phones))
+        served_urls = (
+            {self.outer_address, *map(self._site_url, await self._served_hosts())} if self._runner else set()
+        )
+        return Phones(
+            tuple(replace(phone, reachable=phone.address in served_urls) for phone in self.paired.phones)
+        )
 
     async def unpair(self, number: int) -> Phone:
         removed = await self.paired.remove(number)
         await self._close_if_unused()
         return replace(removed, reachable=False)
 
-    async def forget_all(self) -> None:
-        await self.cancel()
+    async def unpair_all(self) -> None:
+        await self.cancel_pairing()
         for phone in self.paired.phones:
             await self.unpair(phone.number)
 
     async def stop(self) -> None:
         """Close the listener; paired browsers stay so."""
-        if self._expiry is not None:
-            self._expiry.cancel()
+        if self._expiry_timer is not None:
+            self._expiry_timer.cancel()
         await self._tasks.stop()
-        async with self._turn:
+        async with self._lock:
             await self._close()
 
     async def _serve(self, hosts: list[str], ports: list[int]) -> str:
         """Listen, with a certificate for these hosts; return its fingerprint."""
         path = self._env.home / "keys" / "phones.pem"
-        fingerprint = await asyncio.to_thread(keep_certificate, path, [*hosts, HOST], self._env.now())
+        fingerprint = await asyncio.to_thread(ensure_certificate, path, [*hosts, HOST], self._env.now())
         self._tls = self._tls or ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         # On the loop, so that no handshake meets the new certificate with the old key.
         self._tls.load_cert_chain(path)
         if self._runner is None:
-            self._runner, port = await listen(await self._application(), self._host, ports, self._tls)
-            await self.paired.keep_port(port)
+            self._runner, port = await listen(await self._make_app(), self._host, ports, self._tls)
+            await self.paired.save_port(port)
             self._problem = ""
             log.event("phone.listening", address=f"{self._host}:{port}")
         return fingerprint
 
     async def _close_if_unused(self) -> None:
-        async with self._turn:
+        async with self._lock:
             if not (self.paired.phones or self.paired.has_code):
                 await self._close()
 
@@ -155,38 +164,42 @@ class PhoneAccess:
                     connection.transport.abort()
             await runner.cleanup()
 
-    async def _hosts(self) -> list[str]:
-        return await asyncio.to_thread(_own_hosts) if self._host == _EVERYWHERE else [self._host]
+    async def _served_hosts(self) -> list[str]:
+        return await asyncio.to_thread(_own_addresses) if self._host == _ALL_INTERFACES else [self._host]
 
-    def _site(self, host: str) -> str:
+    def _site_url(self, host: str) -> str:
         return f"https://{host}:{self.paired.port}"
 
 
-def _host_for(listen_host: str | None) -> str:
+def _choose_listen_host(listen_host: str | None) -> str:
     """Choose an IPv4 address to listen on, no wider than the one for peers."""
     if listen_host is None or ip_address(listen_host).is_unspecified:
-        return _EVERYWHERE
+        return _ALL_INTERFACES
     return HOST if ":" in listen_host else listen_host
 
 
-def _own_hosts() -> list[str]:
+def _own_addresses() -> list[str]:
     """List this machine's IPv4 addresses; blocking.
 
     The one towards the router is first: others are mostly of virtual machines.
     """
     route = default_route()
-    hosts = [str(one.ip) for one in _interfaces() if not (one.ip.is_loopback or one.ip.is_link_local)]
+    hosts = [
+        str(interface.ip)
+        for interface in _interfaces()
+        if not (interface.ip.is_loopback or interface.ip.is_link_local)
+    ]
     return sorted(hosts, key=lambda host: route is None or host != route.local)
 
 
-def is_neighbour(host: str) -> bool:
+def is_on_local_network(host: str) -> bool:
     """Tell whether an address is in a network of this machine; blocking.
 
     Those of universities are often public.
     """
-    return any(ip_address(host) in one.network for one in _interfaces())
+    return any(ip_address(host) in interface.network for interface in _interfaces())
 
 
 def _interfaces() -> list[IPv4Interface]:
-    found = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
-    return [IPv4Interface((ip.ip, ip.network_prefix)) for ip in found if isinstance(ip.ip, str)]
+    addresses = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
+    return [IPv4Interface((ip.ip, ip.network_prefix)) for ip in addresses if isinstance(ip.ip, str)]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from urllib.parse import urlsplit
 
-_READ = (
+_GET_PATHS = (
     "/entries",
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
     *("/questions", "/questions/events"),
@@ -22,13 +22,13 @@ _READ = (
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar", "signed", "since")),
 )
-_FORMS = (
+_FORM_PATHS = (
     "/write",
     "/watched",
     *("/move", "/folder/new", "/folder/trash"),
     *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask", "enclose")),
 )
-_ACTS = (
+_POST_PATHS = (
     *("/complete/mentions", "/items/{item}/passages", "/items/{item}/quotable", "/items/{item}/unsent"),
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/items/{item}/live/" + part for part in ("merge", "shared", "files")),
@@ -38,10 +38,13 @@ _ACTS = (
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )
-ALLOWED = frozenset({("GET", path) for path in _READ + _FORMS} | {("POST", path) for path in _FORMS + _ACTS})
+ALLOWED_ROUTES = frozenset(
+    {("GET", path) for path in _GET_PATHS + _FORM_PATHS}
+    | {("POST", path) for path in _FORM_PATHS + _POST_PATHS}
+)
 
 
-def is_offered(address: str) -> bool:
+def is_open_to_phones(address: str) -> bool:
     """Tell whether a link leads to a view that a phone can open."""
     path = urlsplit(address).path
-    return any(re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _READ + _FORMS)
+    return any(re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _GET_PATHS + _FORM_PATHS)

@@ -20,50 +20,50 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from pknd.base.disk import replace_file
 
-_LIFE = timedelta(days=800)
+_LIFETIME = timedelta(days=800)
 """iOS refuses more than 825 days."""
-_EARLIER = timedelta(days=2)
+_BACKDATING = timedelta(days=2)
 """For a phone whose clock is behind."""
-_RENEWAL = timedelta(days=30)
+_RENEWAL_MARGIN = timedelta(days=30)
 _MAX_NAMES = 32
 
 
-def keep_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
+def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
     """See that the file has a valid key and certificate for these hosts; return its SHA-256. Blocks.
 
     A new certificate keeps the earlier names, so that a laptop's way between two networks changes it once.
     """
-    now, names = datetime.fromtimestamp(now_ms / 1000, UTC), [_name(host) for host in hosts]
-    if (kept := _read(path)) is not None:
-        known = list(kept.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
-        if kept.not_valid_before_utc <= now < kept.not_valid_after_utc - _RENEWAL and set(names) <= set(
-            known
-        ):
-            return _fingerprint(kept)
-        names += known
+    now, names = datetime.fromtimestamp(now_ms / 1000, UTC), [_alternative_name(host) for host in hosts]
+    if (stored := _read_certificate(path)) is not None:
+        stored_names = list(stored.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
+        if stored.not_valid_before_utc <= now < stored.not_valid_after_utc - _RENEWAL_MARGIN and set(
+            names
+        ) <= set(stored_names):
+            return _fingerprint(stored)
+        names += stored_names
     # Browsers accept no Ed25519, and the device's key would tell strangers whose machine this is.
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "pkn")])
-    made = (
+    certificate = (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(subject)
         .public_key(key.public_key())
         # Firefox refuses a second certificate with the same issuer and number.
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - _EARLIER)
-        .not_valid_after(now + _LIFE)
+        .not_valid_before(now - _BACKDATING)
+        .not_valid_after(now + _LIFETIME)
         .add_extension(x509.SubjectAlternativeName(list(dict.fromkeys(names))[:_MAX_NAMES]), critical=False)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .sign(key, SHA256())
     )
-    secret = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    replace_file(path, made.public_bytes(Encoding.PEM) + secret, private=True)
-    return _fingerprint(made)
+    key_pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    replace_file(path, certificate.public_bytes(Encoding.PEM) + key_pem, private=True)
+    return _fingerprint(certificate)
 
 
-def _read(path: Path) -> x509.Certificate | None:
+def _read_certificate(path: Path) -> x509.Certificate | None:
     try:
         pem = path.read_bytes()
         load_pem_private_key(pem, None)
@@ -72,7 +72,7 @@ def _read(path: Path) -> x509.Certificate | None:
         return None
 
 
-def _name(host: str) -> x509.GeneralName:
+def _alternative_name(host: str) -> x509.GeneralName:
     try:
         return x509.IPAddress(ip_address(host))
     except ValueError:

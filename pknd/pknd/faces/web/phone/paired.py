@@ -22,11 +22,11 @@ from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 
-CODE_SECONDS = 300
+PAIRING_CODE_SECONDS = 300
 """Time to find the phone, and to get past its warning."""
 _CODE_BYTES, _COOKIE_BYTES = 12, 32
-_SEEN_MS = 3600 * 1000
-_NAME_CHARS = 40
+_LAST_SEEN_STEP_MS = 3600 * 1000
+_MAX_NAME_CHARS = 40
 
 
 class PairedBrowsers:
@@ -38,14 +38,17 @@ class PairedBrowsers:
         self.port = 0
         self._phones: dict[str, Phone] = {}
         self._code, self._expires = "", 0
-        self._requests: list[tuple[str, Callable[[], None]]] = []
-        self._turn = asyncio.Lock()
+        self._open_requests: list[tuple[str, Callable[[], None]]] = []
+        self._lock = asyncio.Lock()
         self._load()
 
     def _load(self) -> None:
         try:
-            kept = json.loads(self._path.read_bytes())
-            self.port, self._phones = int(kept["port"]), {key: Phone(**one) for key, one in kept["phones"]}
+            state = json.loads(self._path.read_bytes())
+            self.port, self._phones = (
+                int(state["port"]),
+                {key: Phone(**fields) for key, fields in state["phones"]},
+            )
         except FileNotFoundError:
             pass
         except (OSError, ValueError, KeyError, TypeError) as error:
@@ -62,69 +65,69 @@ class PairedBrowsers:
     def new_code(self) -> tuple[str, int]:
         """Replace the code; return it, and when it expires."""
         self._code = self._env.random_bytes(_CODE_BYTES).hex()
-        self._expires = self._env.now() + CODE_SECONDS * 1000
+        self._expires = self._env.now() + PAIRING_CODE_SECONDS * 1000
         return self._code, self._expires
 
-    def end_code(self) -> None:
+    def invalidate_code(self) -> None:
         self._expires = 0
 
-    def is_code(self, code: str) -> bool:
+    def is_valid_code(self, code: str) -> bool:
         return self.has_code and hmac.compare_digest(_digest(code), _digest(self._code))
 
     async def pair(self, code: str, name: str, address: str) -> str | None:
         """Use the code up, and return the new browser's cookie; None if the code is not good."""
-        async with self._turn:
-            if not self.is_code(code):
+        async with self._lock:
+            if not self.is_valid_code(code):
                 return None
             cookie, now = self._env.random_bytes(_COOKIE_BYTES).hex(), self._env.now()
-            number = max((one.number for one in self.phones), default=0) + 1
-            name = "".join(filter(str.isprintable, name)).strip()[:_NAME_CHARS] or "Phone"
+            number = max((phone.number for phone in self.phones), default=0) + 1
+            name = "".join(filter(str.isprintable, name)).strip()[:_MAX_NAME_CHARS] or "Phone"
             await self._save(self._phones | {_digest(cookie): Phone(number, name, address, now, now)})
-            self.end_code()
+            self.invalidate_code()
         log.event("phone.paired", number=number)
         return cookie
 
-    async def knows(self, cookie: str) -> bool:
+    async def authenticate(self, cookie: str) -> bool:
         """Tell whether a cookie is that of a paired browser, and note the visit."""
         key, now = _digest(cookie), self._env.now()
-        async with self._turn:
+        async with self._lock:
             phone = self._phones.get(key)
-            if phone is not None and abs(now - phone.last_seen) > _SEEN_MS:
+            if phone is not None and abs(now - phone.last_seen) > _LAST_SEEN_STEP_MS:
                 self._phones[key] = replace(phone, last_seen=now)
                 with suppress(OSError):  # a full disk must not keep the user from reading
                     await self._save(self._phones)
         return phone is not None
 
     @contextmanager
-    def serving(self, cookie: str, abort: Callable[[], None]) -> Iterator[None]:
+    def track_request(self, cookie: str, abort: Callable[[], None]) -> Iterator[None]:
         """Call `abort` if the browser is removed during a request."""
-        self._requests.append(request := (_digest(cookie), abort))
+        self._open_requests.append(request := (_digest(cookie), abort))
         try:
             yield
         finally:
-            self._requests.remove(request)
+            self._open_requests.remove(request)
 
     async def remove(self, number: int) -> Phone:
         """Remove a browser, and end its streams and downloads."""
-        async with self._turn:
-            found = next((one for one in self.phones if one.number == number), None)
-            if found is None:
+        async with self._lock:
+            removed = next((phone for phone in self.phones if phone.number == number), None)
+            if removed is None:
                 raise DomainError(ErrorCode.NO_SUCH_DEVICE, f"no paired browser has the number {number}")
-            await self._save({key: one for key, one in self._phones.items() if one is not found})
+            await self._save({key: phone for key, phone in self._phones.items() if phone is not removed})
         log.event("phone.removed", number=number)
-        return found
+        return removed
 
-    async def keep_port(self, port: int) -> None:
-        async with self._turn:
+    async def save_port(self, port: int) -> None:
+        async with self._lock:
             if port != self.port:
                 self.port = port
                 await self._save(self._phones)
 
     async def _save(self, phones: dict[str, Phone]) -> None:
-        kept = {"port": self.port, "phones": [(key, asdict(one)) for key, one in phones.items()]}
-        await asyncio.to_thread(replace_file, self._path, json.dumps(kept).encode(), private=True)
+        state = {"port": self.port, "phones": [(key, asdict(phone)) for key, phone in phones.items()]}
+        await asyncio.to_thread(replace_file, self._path, json.dumps(state).encode(), private=True)
         self._phones = phones
-        for key, abort in self._requests:
+        for key, abort in self._open_requests:
             if key not in phones:
                 abort()
 

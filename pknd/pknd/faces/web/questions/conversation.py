@@ -13,12 +13,12 @@ from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face
-from pknd.faces.web.pages.formatted import formatted
+from pknd.faces.web.pages.formatted import format_item_text
 
 _MAX_NOTES = 10
 """Notes whose text stands in one view. Further ones are links."""
 _FETCH_SECONDS = 2.0
-_LONG_CHARS = 1_500
+_LONG_NOTE_CHARS = 1_500
 
 
 @value_class
@@ -47,13 +47,13 @@ async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext
     if conversation is None:
         return QuestionContext({})
     note_ids = [comment.note.id for comment in item.comments if comment.note and comment.note.id]
-    notes = await _shown(face, note_ids[:_MAX_NOTES], fetch=True)
+    notes = await _load_details(face, note_ids[:_MAX_NOTES], fetch=True)
     solved: tuple[ItemSummary, ...] = ()
     if conversation.waits:
         solved = (await face.finding.expert_search.find_similar_solved(SolvedRequest(item.title))).items
     return QuestionContext(
         {note.item: await _note_text(face, note) for note in notes},
-        tuple(await _shown(face, list(conversation.referrals), fetch=False)),
+        tuple(await _load_details(face, list(conversation.referrals), fetch=False)),
         solved,
         await face.finding.questions.lost_note_warnings(item.item) if item.decides else (),
     )
@@ -65,23 +65,25 @@ def without_preamble(item: ItemDetail) -> ItemDetail:
     if item.conversation is None or not (item.speaker and item.text and item.text.startswith(preamble)):
         return item
     text = item.text.removeprefix(preamble)
-    quote, _, carriers_words = text.partition("\n\n")
-    if quote.strip() == f"> {item.title}" and not carriers_words.strip():
+    quote, _, go_between_text = text.partition("\n\n")
+    if quote.strip() == f"> {item.title}" and not go_between_text.strip():
         text = item.title
     return replace(item, text=text, excerpt="")
 
 
-async def _shown(face: Face, items: list[str], *, fetch: bool) -> list[ItemDetail]:
-    async def show(item: str) -> ItemDetail | None:
+async def _load_details(face: Face, item_ids: list[str], *, fetch: bool) -> list[ItemDetail]:
+    async def load_detail(item_id: str) -> ItemDetail | None:
         try:
-            return await face.library.items.show(item, fetch=fetch, timeout_s=_FETCH_SECONDS)
+            return await face.library.items.show(item_id, fetch=fetch, timeout_s=_FETCH_SECONDS)
         except DomainError:
             # It was deleted just now. The next change of the view says so.
             return None
 
-    return [item for item in await asyncio.gather(*map(show, items)) if item is not None]
+    return [item for item in await asyncio.gather(*map(load_detail, item_ids)) if item is not None]
 
 
 async def _note_text(face: Face, note: ItemDetail) -> NoteText:
-    text = await formatted(face, note, has_byline=True, buttons=False)
-    return NoteText(text.html, len(note.text or "") > _LONG_CHARS, note.text_state is TextState.UNREACHABLE)
+    text = await format_item_text(face, note, has_byline=True, with_controls=False)
+    return NoteText(
+        text.html, len(note.text or "") > _LONG_NOTE_CHARS, note.text_state is TextState.UNREACHABLE
+    )

@@ -14,65 +14,71 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
-from pknd.faces.web.editors.preview import preview_of
-from pknd.faces.web.face import FACE, Face, field
-from pknd.faces.web.search.typing_help import ends_unfinished, plain_words
+from pknd.faces.web.editors.preview import render_preview
+from pknd.faces.web.face import FACE, Face, form_field
+from pknd.faces.web.search.typing_help import may_end_mid_word, plain_query
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.library.publishing.uploads import replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
-_CANDIDATES, _OFFERED = 100, 6
+_MAX_CANDIDATES, _MAX_OFFERED_NOTES = 100, 6
 """Many matches may be a team's pages, which cannot be sent."""
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}/enclose", _show_note),
-        web.post("/items/{item}/enclose", _enclose),
+        web.get("/items/{item}/enclose", _choose_note),
+        web.post("/items/{item}/enclose", _send_enclosure),
         web.post("/items/{item}/introduce", _introduce),
     ]
 
 
-async def _show_note(request: web.Request) -> web.StreamResponse:
+async def _choose_note(request: web.Request) -> web.StreamResponse:
     """Preview the chosen note, or list the user's notes that have some words."""
-    face, words = request.app[FACE], request.query.get("q", "").strip()
+    face, query = request.app[FACE], request.query.get("q", "").strip()
     if note := request.query.get("note", "").strip():
-        return await _preview(request, PreviewRequest(note))
+        return await _show_preview(request, PreviewRequest(note))
     template = "questions/notes.html" if "part" in request.query else "questions/choose_note.html"
-    notes = await _own_notes(face, words)
-    return face.render(request, template, question=request.match_info["item"], words=words, found_notes=notes)
+    notes = await _find_sendable_notes(face, query)
+    return face.render(request, template, question=request.match_info["item"], words=query, found_notes=notes)
 
 
-async def _own_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetail]:
+async def _find_sendable_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetail]:
     """Find notes that the user could send. The last word may be unfinished, and no word lists the newest."""
-    found: Sequence[ItemSummary]
+    candidates: Sequence[ItemSummary]
     if link := ITEM_LINK.fullmatch(typed):
         return [await face.library.items.show(without_address(link[0]), fetch=False, timeout_s=0)]
-    if words := plain_words(typed):
-        begun = f"{words}*" if ends_unfinished(words) else words
-        wanted = QueryRequest(begun, author="me", limit=_CANDIDATES, scope=Scope.LOCAL, words_only=True)
-        found = (await final_result(face.finding.queries.query(wanted))).hits
+    if words := plain_query(typed):
+        query = f"{words}*" if may_end_mid_word(words) else words
+        query_request = QueryRequest(
+            query, author="me", limit=_MAX_CANDIDATES, scope=Scope.LOCAL, words_only=True
+        )
+        candidates = (await final_result(face.finding.queries.query(query_request))).hits
     else:
-        found = (await face.library.items.list_items(ListFilter(mine=True, limit=_CANDIDATES))).items
-    return (await face.finding.expert_search.filter_sendable(found))[:_OFFERED]
+        candidates = (await face.library.items.list_items(ListFilter(mine=True, limit=_MAX_CANDIDATES))).items
+    return (await face.finding.expert_search.filter_sendable(candidates))[:_MAX_OFFERED_NOTES]
 
 
-async def _enclose(request: web.Request) -> web.StreamResponse:
+async def _send_enclosure(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    words, problem = field(fields, "text"), ""
-    text, shown = (field(fields, name).replace("\r\n", "\n") for name in ("enclosure", "shown"))
-    if (section := field(fields, "section").strip()) or text != shown:
-        problem = "nothing was sent yet: look at the changed copy first" if field(fields, "send") else ""
-    elif field(fields, "send"):
+    fields = await face.read_form(request)
+    answer_text, problem = form_field(fields, "text"), ""
+    text, previewed_text = (form_field(fields, name).replace("\r\n", "\n") for name in ("enclosure", "shown"))
+    if (section := form_field(fields, "section").strip()) or text != previewed_text:
+        problem = "nothing was sent yet: look at the changed copy first" if form_field(fields, "send") else ""
+    elif form_field(fields, "send"):
         try:
-            wanted = EncloseRequest(text, words, for_readers=field(fields, "send") == "readers")
-            sent = await face.finding.note_answers.send(request.match_info["item"], wanted)
-            return face.saved(request, f"/items/{sent.item}", sent.warnings)
+            enclose_request = EncloseRequest(
+                text, answer_text, for_readers=form_field(fields, "send") == "readers"
+            )
+            sent = await face.finding.note_answers.send(request.match_info["item"], enclose_request)
+            return face.redirect_with_warnings(request, f"/items/{sent.item}", sent.warnings)
         except DomainError as error:
             problem = error.line()
     try:
-        return await _preview(request, PreviewRequest(text=text, section=section or None), words, problem)
+        return await _show_preview(
+            request, PreviewRequest(text=text, section=section or None), answer_text, problem
+        )
     except DomainError as error:
         # The user's cuts and words outlast a refusal.
         return face.render(
@@ -81,37 +87,39 @@ async def _enclose(request: web.Request) -> web.StreamResponse:
             status=409,
             preview=None,
             text=text,
-            words=words,
+            words=answer_text,
             problem=error.line(),
         )
 
 
-async def _preview(
-    request: web.Request, wanted: PreviewRequest, words: str = "", problem: str = ""
+async def _show_preview(
+    request: web.Request, preview_request: PreviewRequest, answer_text: str = "", problem: str = ""
 ) -> web.Response:
     face = request.app[FACE]
-    preview = await face.finding.note_answers.preview(request.match_info["item"], wanted)
+    preview = await face.finding.note_answers.preview(request.match_info["item"], preview_request)
     text = await asyncio.to_thread(
         replace_names_with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
     )
-    rendered = await preview_of(face, {"text": text, "to": PRIVATE})
+    rendered = await render_preview(face, {"text": text, "to": PRIVATE})
     return face.render(
         request,
         "questions/enclose.html",
         preview=preview,
         rendered=rendered.text,
         text=preview.text,
-        words=words,
+        words=answer_text,
         problem=problem,
     )
 
 
 async def _introduce(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    wanted = IntroduceRequest(field(fields, "text").strip(), field(fields, "sure") == "yes")
+    fields = await face.read_form(request)
+    introduce_request = IntroduceRequest(
+        form_field(fields, "text").strip(), form_field(fields, "sure") == "yes"
+    )
     try:
-        sent = await face.finding.introductions.introduce(request.match_info["item"], wanted)
+        sent = await face.finding.introductions.introduce(request.match_info["item"], introduce_request)
     except DomainError as error:
         if error.code != ErrorCode.UNCONFIRMED:
             raise
@@ -120,7 +128,7 @@ async def _introduce(request: web.Request) -> web.StreamResponse:
             "questions/introduce.html",
             ref=request.match_info["item"],
             terms=error.message,
-            back=field(fields, "back"),
-            accepts=bool(field(fields, "accepts")),
+            back=form_field(fields, "back"),
+            accepts=bool(form_field(fields, "accepts")),
         )
-    return face.saved(request, f"/items/{sent.item}", sent.warnings)
+    return face.redirect_with_warnings(request, f"/items/{sent.item}", sent.warnings)

@@ -9,11 +9,11 @@ from aiohttp import web
 
 from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, Question, QuestionFilter
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.face import FACE, Face, digest, field, go_to, number, own_address
+from pknd.faces.web.face import FACE, Face, digest, form_field, local_address, query_number, redirect_to
 
-_ROWS = 100
+_DEFAULT_ROWS = 100
 _MAX_ROWS = 1_000
-_ON_HOME = 5
+_ROWS_ON_HOME = 5
 _NOTICES = {
     "close": "it is closed, and its readers see that it needs no more answers",
     "skip": "it is off your list, and nobody is told",
@@ -22,14 +22,14 @@ _NOTICES = {
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/questions", _list),
-        web.get("/questions/events", _events),
-        web.post("/questions/{item}/{act:close|reopen|skip|unskip}", _act),
+        web.get("/questions", _show_questions),
+        web.get("/questions/events", _stream_changes),
+        web.post("/questions/{item}/{act:close|reopen|skip|unskip}", _apply_action),
     ]
 
 
-async def first_questions(face: Face, audience: str | None = None) -> list[Question]:
-    return await face.finding.questions.list_most_urgent(audience, _ON_HOME)
+async def urgent_questions(face: Face, audience: str | None = None) -> list[Question]:
+    return await face.finding.questions.list_most_urgent(audience, _ROWS_ON_HOME)
 
 
 def needs_user(question: Question) -> bool:
@@ -41,17 +41,17 @@ async def questions_digest(face: Face) -> str:
     return digest(await face.finding.questions.list_waiting())
 
 
-async def _list(request: web.Request) -> web.StreamResponse:
+async def _show_questions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    limit = min(max(number(request.query, "limit"), _ROWS), _MAX_ROWS)
-    wanted = QuestionFilter(all="all" in request.query, limit=limit)
+    limit = min(max(query_number(request.query, "limit"), _DEFAULT_ROWS), _MAX_ROWS)
+    question_filter = QuestionFilter(all="all" in request.query, limit=limit)
     # The digest comes first, so that no change slips between the two.
     shown_digest = await questions_digest(face)
     return face.render(
         request,
         "questions/list.html",
-        found=await face.finding.questions.list_questions(wanted),
-        wanted=wanted,
+        found=await face.finding.questions.list_questions(question_filter),
+        wanted=question_filter,
         groups=GROUP_TITLES,
         next_limit=min(2 * limit, _MAX_ROWS),
         back=request.path_qs,
@@ -59,23 +59,23 @@ async def _list(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _events(request: web.Request) -> web.StreamResponse:
+async def _stream_changes(request: web.Request) -> web.StreamResponse:
     return await send_changes(request, partial(questions_digest, request.app[FACE]))
 
 
-async def _act(request: web.Request) -> web.StreamResponse:
+async def _apply_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    name = request.match_info["act"]
-    fields = await face.form(request)
+    action = request.match_info["act"]
+    fields = await face.read_form(request)
     questions = face.finding.questions
-    acts: dict[str, Callable[[str], Awaitable[Question]]] = {
+    actions: dict[str, Callable[[str], Awaitable[Question]]] = {
         "close": questions.close,
         "reopen": questions.reopen,
         "skip": questions.skip,
         "unskip": partial(questions.skip, is_skipped=False),
     }
-    question = await acts[name](request.match_info["item"])
-    back = own_address(field(fields, "back"))
-    if back and name in _NOTICES:
-        return face.saved(request, back, [f"“{question.title}”: {_NOTICES[name]}"])
-    return go_to(back or f"/items/{question.item}")
+    question = await actions[action](request.match_info["item"])
+    back_url = local_address(form_field(fields, "back"))
+    if back_url and action in _NOTICES:
+        return face.redirect_with_warnings(request, back_url, [f"“{question.title}”: {_NOTICES[action]}"])
+    return redirect_to(back_url or f"/items/{question.item}")

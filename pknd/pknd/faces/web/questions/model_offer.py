@@ -8,16 +8,16 @@ from aiohttp import web
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.meaning import MODEL_BYTES, ModelOfferRequest
-from pknd.faces.web.face import FACE, ON_PHONE, field, go_to
+from pknd.faces.web.face import FACE, ON_PHONE, form_field, redirect_to
 
 _MODEL = "english"
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.post("/meaning/offer", _answer)]
+    return [web.post("/meaning/offer", _answer_offer)]
 
 
-async def offered_download(request: web.Request, detail: ItemDetail) -> int | None:
+async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int | None:
     """Return the size of the model if this page offers it."""
     is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
     if not is_waiting or ON_PHONE in request.app:
@@ -26,12 +26,12 @@ async def offered_download(request: web.Request, detail: ItemDetail) -> int | No
     return MODEL_BYTES[_MODEL] if offer.due else None
 
 
-async def _answer(request: web.Request) -> web.StreamResponse:
+async def _answer_offer(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    item = field(fields, "item")
+    fields = await face.read_form(request)
+    item = form_field(fields, "item")
     await face.finding.model_offers.dismiss()
-    if field(fields, "on") != "yes":
-        return go_to(f"/items/{item}")
+    if form_field(fields, "on") != "yes":
+        return redirect_to(f"/items/{item}")
     await face.social.settings.set("meaning", _MODEL)
-    return go_to(f"/meaning?{urlencode({'question': item})}")
+    return redirect_to(f"/meaning?{urlencode({'question': item})}")

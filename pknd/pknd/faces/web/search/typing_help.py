@@ -9,14 +9,14 @@ from aiohttp import web
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
-from pknd.faces.web.face import FACE, field
+from pknd.faces.web.face import FACE, form_field
 from pknd.finding.search.unquoted_retry import final_result
 
-_TEXTS, _PEOPLE, _WORDS = 4, 3, 24
+_MAX_HITS, _MAX_EXPERTS, _MAX_QUERY_WORDS = 4, 3, 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
 """A question's signs are no operators of a query."""
 _MENTION = re.compile(r"@\S+")
-_UNFINISHED = re.compile(r"(?:^|\s)[^\W_]{3,}$")
+_UNFINISHED_WORD = re.compile(r"(?:^|\s)[^\W_]{3,}$")
 """A plain word at the very end: no filter, no word to leave out, no end of a phrase.
 
 Two letters begin too many words to say anything.
@@ -25,44 +25,48 @@ Two letters begin too many words to say anything.
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/complete/people", _people),
-        web.post("/complete/mentions", _mentions),
-        web.get("/complete/question", _question),
+        web.get("/complete/people", _complete_people),
+        web.post("/complete/mentions", _find_mentions),
+        web.get("/complete/question", _show_question_hints),
     ]
 
 
-def plain_words(typed: str) -> str:
+def plain_query(typed: str) -> str:
     """Make a query without operators from a typed sentence. It is empty if that has no letter or digit."""
-    words = " ".join(_WORD.findall(_MENTION.sub("", typed.lower()))[:_WORDS])
+    words = " ".join(_WORD.findall(_MENTION.sub("", typed.lower()))[:_MAX_QUERY_WORDS])
     return words if any(map(str.isalnum, words)) else ""
 
 
-def ends_unfinished(typed: str) -> bool:
-    return _UNFINISHED.search(typed) is not None
+def may_end_mid_word(typed: str) -> bool:
+    return _UNFINISHED_WORD.search(typed) is not None
 
 
-async def _people(request: web.Request) -> web.StreamResponse:
-    typed, to, item = (request.query.get(name, "") for name in ("q", "to", "item"))
-    offers = await request.app[FACE].library.items.mentions.complete(typed, to, item=item)
+async def _complete_people(request: web.Request) -> web.StreamResponse:
+    typed, audience, item = (request.query.get(name, "") for name in ("q", "to", "item"))
+    offers = await request.app[FACE].library.items.mentions.complete(typed, audience, item=item)
     return web.json_response(
-        [{"label": one.label, "detail": one.detail, "insert": one.insert} for one in offers]
+        [{"label": offer.label, "detail": offer.detail, "insert": offer.insert} for offer in offers]
     )
 
 
-async def _mentions(request: web.Request) -> web.StreamResponse:
+async def _find_mentions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    texts, to, item = [*map(str, fields.getall("text", []))], field(fields, "to"), field(fields, "item")
-    return web.json_response(await face.library.items.mentions.find_spans(texts, to, item=item))
+    fields = await face.read_form(request)
+    texts, audience, item = (
+        [*map(str, fields.getall("text", []))],
+        form_field(fields, "to"),
+        form_field(fields, "item"),
+    )
+    return web.json_response(await face.library.items.mentions.find_spans(texts, audience, item=item))
 
 
-async def _question(request: web.Request) -> web.StreamResponse:
+async def _show_question_hints(request: web.Request) -> web.StreamResponse:
     face, services = request.app[FACE], request.app[FACE].services
-    if not (words := plain_words(request.query.get("q", ""))):
+    if not (words := plain_query(request.query.get("q", ""))):
         return web.Response(content_type="text/html")
     result = await final_result(
         services.finding.queries.query(
-            QueryRequest(words, limit=2 * _TEXTS, scope=Scope.LOCAL, words_only=True, leads=False)
+            QueryRequest(words, limit=2 * _MAX_HITS, scope=Scope.LOCAL, words_only=True, leads=False)
         )
     )
     experts = (
@@ -70,13 +74,16 @@ async def _question(request: web.Request) -> web.StreamResponse:
             WhoRequest(words, audience=request.query.get("to"), question=True)
         )
     ).people
-    people = [one for one in experts if one.trust is not Trust.SELF and (one.distance or one.circles)]
+    people = [
+        expert for expert in experts if expert.trust is not Trust.SELF and (expert.distance or expert.circles)
+    ]
     return face.render(
         request,
         "asking_hints.html",
-        near=await face.speakers(),
-        found=[one for one in result.hits if not (one.media_type or "").startswith("image/")][:_TEXTS],
+        near=await face.known_people(),
+        found=[hit for hit in result.hits if not (hit.media_type or "").startswith("image/")][:_MAX_HITS],
         people=[
-            (one, services.library.items.mentions.format_mention(one.author)) for one in people[:_PEOPLE]
+            (expert, services.library.items.mentions.format_mention(expert.author))
+            for expert in people[:_MAX_EXPERTS]
         ],
     )

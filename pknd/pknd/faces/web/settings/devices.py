@@ -13,10 +13,10 @@ from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NoticeCode
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.social.people.devices import find_device
 
-_FIELDS = ("fate", "since", "by_date", "force", "as_of", "words", "back")
+_REMOVAL_FIELDS = ("fate", "since", "by_date", "force", "as_of", "words", "back")
 _WARNINGS = {
     NoticeCode.NO_TIME_OF_LOSS: (
         "Could somebody else have used it?",
@@ -44,91 +44,101 @@ _WARNINGS = {
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/devices", _show),
-        web.post("/devices/invite", _invite),
-        web.post("/devices/{device}/name", _rename),
-        web.get("/devices/{device}/remove", _remove),
-        web.post("/devices/{device}/remove", _remove),
+        web.get("/devices", _show_devices),
+        web.post("/devices/invite", _invite_device),
+        web.post("/devices/{device}/name", _rename_device),
+        web.get("/devices/{device}/remove", _remove_device),
+        web.post("/devices/{device}/remove", _remove_device),
     ]
 
 
-async def _show(
-    request: web.Request, *, trouble: DomainError | None = None, words: str = ""
+async def _show_devices(
+    request: web.Request, *, failure: DomainError | None = None, recovery_words: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
     invitations = (await face.network.invitations.list_invitations()).invitations
     return face.render(
         request,
         "devices.html",
-        status=422 if trouble else 200,
+        status=422 if failure else 200,
         devices=(await face.network.devices.devices()).devices,
-        invitations=[one for one in invitations if one.kind == "device" and one.state == "open"],
+        invitations=[
+            invitation
+            for invitation in invitations
+            if invitation.kind == "device" and invitation.state == "open"
+        ],
         has_secret=(await face.library.identity.identity()).author_secret_on_disk,
-        trouble=trouble,
-        words=words,
+        trouble=failure,
+        words=recovery_words,
     )
 
 
-async def _invite(request: web.Request) -> web.StreamResponse:
+async def _invite_device(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    words = field(await face.form(request), "words")
+    recovery_words = form_field(await face.read_form(request), "words")
     try:
-        made = await face.network.device_invitations.invite_device(InviteDeviceRequest(words=words or None))
+        invitation = await face.network.device_invitations.invite_device(
+            InviteDeviceRequest(words=recovery_words or None)
+        )
     except DomainError as error:
-        return await _show(request, trouble=error, words=words)
-    return go_to(f"/invitations/{made.number}")
+        return await _show_devices(request, failure=error, recovery_words=recovery_words)
+    return redirect_to(f"/invitations/{invitation.number}")
 
 
-async def _rename(request: web.Request) -> web.StreamResponse:
+async def _rename_device(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
+    fields = await face.read_form(request)
     try:
-        await face.network.devices.rename_device(request.match_info["device"], field(fields, "name"))
+        await face.network.devices.rename_device(request.match_info["device"], form_field(fields, "name"))
     except DomainError as error:
-        return await _show(request, trouble=error)
-    return go_to("/devices")
+        return await _show_devices(request, failure=error)
+    return redirect_to("/devices")
 
 
-async def _remove(request: web.Request) -> web.StreamResponse:
+async def _remove_device(request: web.Request) -> web.StreamResponse:
     """Ask what happened, show the plan, and carry it out once the form brings the plan's time."""
-    face, plan, trouble = request.app[FACE], None, None
-    fields = await face.form(request) if request.method == "POST" else None
-    typed = {name: field(fields or {}, name) for name in _FIELDS}
+    face, plan, failure = request.app[FACE], None, None
+    fields = await face.read_form(request) if request.method == "POST" else None
+    form_values = {name: form_field(fields or {}, name) for name in _REMOVAL_FIELDS}
     device = find_device((await face.network.devices.devices()).devices, request.match_info["device"])
-    if fields and not typed["back"]:
+    if fields and not form_values["back"]:
         remove = face.network.device_removal.remove_device
         try:
-            wanted = _removal(typed)
-            plan = await remove(device.id, replace(wanted, dry_run=True, as_of=None))
-            if wanted.as_of is not None:
-                plan = await remove(device.id, wanted)
+            removal = _parse_removal(form_values)
+            plan = await remove(device.id, replace(removal, dry_run=True, as_of=None))
+            if removal.as_of is not None:
+                plan = await remove(device.id, removal)
         except DomainError as error:
-            trouble = error
+            failure = error
     return face.render(
         request,
         "device_removal.html",
-        status=422 if trouble else 200,
+        status=422 if failure else 200,
         device=device,
-        typed=typed,
+        typed=form_values,
         plan=plan,
-        warnings=[_reworded(warning) for warning in plan.warnings] if plan else [],
-        trouble=trouble,
-        is_early=trouble is not None and NoticeCode.NOT_CAUGHT_UP.matches(trouble.hint),
+        warnings=[_reword_warning(warning) for warning in plan.warnings] if plan else [],
+        trouble=failure,
+        is_early=failure is not None and NoticeCode.NOT_CAUGHT_UP.matches(failure.hint),
         has_secret=await face.library.identity.has_secret_on_disk(),
     )
 
 
-def _removal(typed: Mapping[str, str]) -> RemoveDeviceRequest:
-    is_lost = typed["fate"] != "broken"
+def _parse_removal(form_values: Mapping[str, str]) -> RemoveDeviceRequest:
+    is_lost = form_values["fate"] != "broken"
     try:
-        since = int(datetime.fromisoformat(typed["since"]).timestamp() * 1000) if is_lost else None
-        as_of = int(typed["as_of"]) if typed["as_of"] else None
+        since = int(datetime.fromisoformat(form_values["since"]).timestamp() * 1000) if is_lost else None
+        as_of = int(form_values["as_of"]) if form_values["as_of"] else None
     except (ValueError, OverflowError, OSError):
         raise DomainError(ErrorCode.BAD_REQUEST, "give the day and the time when you last had it") from None
     return RemoveDeviceRequest(
-        since, bool(typed["by_date"]), as_of=as_of, force=bool(typed["force"]), words=typed["words"] or None
+        since,
+        bool(form_values["by_date"]),
+        as_of=as_of,
+        force=bool(form_values["force"]),
+        words=form_values["words"] or None,
     )
 
 
-def _reworded(warning: str) -> tuple[str, str]:
-    return next((words for code, words in _WARNINGS.items() if code.matches(warning)), (warning, ""))
+def _reword_warning(warning: str) -> tuple[str, str]:
+    return next((wording for code, wording in _WARNINGS.items() if code.matches(warning)), (warning, ""))

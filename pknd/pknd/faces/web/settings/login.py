@@ -12,33 +12,33 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.programs import output_of
 
-_NOT_INSTALLED = "this computer does not let pkn start at login. After a restart, open pkn by its icon"
-_NOT_REMOVED = "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
+_INSTALL_FAILED = "this computer does not let pkn start at login. After a restart, open pkn by its icon"
+_REMOVE_FAILED = "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
 
 
-async def run_service(home: Path, act: Literal["show", "install", "remove"]) -> bool:
+async def run_service_command(home: Path, action: Literal["show", "install", "remove"]) -> bool:
     """Run an act of the command `service`, and return whether the service is installed.
 
     Raises:
         DomainError: the system has no service manager, or it refused.
     """
-    command = (sys.executable, "-P", "-m", "pkn_cli", "--home", str(home), "service", act, "--json")
+    command = (sys.executable, "-P", "-m", "pkn_cli", "--home", str(home), "service", action, "--json")
     try:
         output = (await output_of(*command, with_errors=True)).decode("utf-8", "replace")
         # The interpreter may print warnings around it.
-        said = json.JSONDecoder().raw_decode(output, output.index("{"))[0]
+        reply = json.JSONDecoder().raw_decode(output, output.index("{"))[0]
     except (OSError, ValueError) as error:
-        said = {"error": {"message": f"the command gave no answer: {error}"}}
-    if "error" in said:
-        log.event("login.refused", act=act, reason=said["error"]["message"])
-        raise DomainError(ErrorCode.CONFLICT, _NOT_REMOVED if act == "remove" else _NOT_INSTALLED)
-    return bool(said["installed"])
+        reply = {"error": {"message": f"the command gave no answer: {error}"}}
+    if "error" in reply:
+        log.event("login.refused", act=action, reason=reply["error"]["message"])
+        raise DomainError(ErrorCode.CONFLICT, _REMOVE_FAILED if action == "remove" else _INSTALL_FAILED)
+    return bool(reply["installed"])
 
 
-async def try_install(home: Path) -> list[str]:
+async def try_install_service(home: Path) -> list[str]:
     """Start at login from now on. A failure becomes a warning, since it must not hold up a newcomer."""
     try:
-        await run_service(home, "install")
+        await run_service_command(home, "install")
     except DomainError as error:
         return [error.message]
     return []

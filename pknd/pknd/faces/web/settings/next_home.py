@@ -37,17 +37,20 @@ from pknd.storage.store.store import Store
 
 _UPLOAD_NAME = "backup"
 _CLOSE_SECONDS = 1.0
-_NEEDS_SPACE = "a restore needs free space of twice the backup's size"
+_SPACE_HINT = "a restore needs free space of twice the backup's size"
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
-    """`way` is `backup`, `words` or `computer`. `secret` has the words, the passphrase or the invitation."""
+class RestoreRequest:
+    """`source` is `backup`, `words` or `computer`.
 
-    way: str
+    `secret` has the words, the passphrase or the invitation.
+    """
+
+    source: str
     secret: str = field(repr=False)
     new_key: bool
-    replaces: bool
+    is_home_in_use: bool
     """The running home was in use."""
 
 
@@ -58,19 +61,19 @@ class NextHome:
         self._env = env
         self._stop_daemon = stop_daemon
         self._tasks = Tasks(failed=None)
-        self._upload: Path | None = None
+        self._upload_folder: Path | None = None
         self._is_closed = False
         self._joining_seeds: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
         self.progress: tuple[int, int, str] | None = None
         """Done, total and stage, while the work runs."""
-        self.failure: tuple[Wanted, DomainError] | None = None
+        self.failure: tuple[RestoreRequest, DomainError] | None = None
 
-    async def receive(self, chunks: AsyncIterator[bytes], size: int) -> None:
+    async def receive_backup(self, chunks: AsyncIterator[bytes], size: int) -> None:
         """Keep an uploaded backup. Raises DomainError."""
         # A full disk would also stop the running home from saving.
         if (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free < 2 * size:
-            raise DomainError("system", "this computer's disk is too full", _NEEDS_SPACE)
+            raise DomainError("system", "this computer's disk is too full", _SPACE_HINT)
         folder = await asyncio.to_thread(self._make_scratch)
         try:
             with await asyncio.to_thread(lambda: (folder / _UPLOAD_NAME).open("w+b")) as file:
@@ -79,18 +82,18 @@ class NextHome:
                 await asyncio.to_thread(file.seek, 0)
                 header = await asyncio.to_thread(read_header, file)
             await self.cancel()
-            self._upload, self.backup = folder, header
+            self._upload_folder, self.backup = folder, header
         except OSError as error:
-            raise _explained(error) from None
+            raise _to_domain_error(error) from None
         finally:
-            if self._upload != folder:
-                await _delete(folder)
+            if self._upload_folder != folder:
+                await _delete_folder(folder)
 
-    def begin(self, wanted: Wanted) -> None:
+    def begin(self, restore: RestoreRequest) -> None:
         """Begin the work, unless it runs already."""
         if self.progress is None:
             self.progress, self.failure = (0, 0, "checking"), None
-            self._tasks.begin(self._replace(wanted))
+            self._tasks.begin(self._replace_home(restore))
 
     async def cancel(self) -> None:
         if self.progress is not None:
@@ -104,100 +107,105 @@ class NextHome:
 
     async def report(self) -> dict[str, Any] | None:
         """Tell how the running home came here, until the user has read that."""
-        kept = await self._env.store.read(WEB_RESTORE_REPORT.get)
-        return None if kept is None else dict(json.loads(kept))
+        stored = await self._env.store.read(WEB_RESTORE_REPORT.get)
+        return None if stored is None else dict(json.loads(stored))
 
     async def forget_report(self) -> None:
         await self._env.store.write(WEB_RESTORE_REPORT.remove)
 
     async def _drop_upload(self) -> None:
-        folder, self._upload, self.backup, self.failure = self._upload, None, None, None
-        await _delete(folder)
+        folder, self._upload_folder, self.backup, self.failure = self._upload_folder, None, None, None
+        await _delete_folder(folder)
 
     def _make_scratch(self) -> Path:
         return Path(tempfile.mkdtemp(None, SCRATCH_PREFIX, self._env.home))
 
-    async def _replace(self, wanted: Wanted) -> None:
+    async def _replace_home(self, restore: RestoreRequest) -> None:
         try:
-            secret, port = await self._env.store.read(lambda db: (WEB_SECRET.get(db), WEB_PORT.get(db)))
-            await asyncio.to_thread(self._make, wanted, secret or b"", port or 0)
+            web_secret, port = await self._env.store.read(lambda db: (WEB_SECRET.get(db), WEB_PORT.get(db)))
+            await asyncio.to_thread(self._build_home, restore, web_secret or b"", port or 0)
         except Exception as error:
-            trouble = _explained(error)
+            failure = _to_domain_error(error)
             # Once it is marked, the next start would put it in place in any case.
             if not await asyncio.to_thread(has_staged_home, self._env.home):
-                if wanted.way != "computer" and trouble.code != "wrong-words":
+                if restore.source != "computer" and failure.code != "wrong-words":
                     # The tab may be closed by now, and a later visitor must not find the right words.
-                    wanted = replace(wanted, secret="")
-                self.progress, self.failure = None, (wanted, trouble)
+                    restore = replace(restore, secret="")
+                self.progress, self.failure = None, (restore, failure)
                 return
         await self._drop_upload()
         self._stop_daemon()
 
-    def _make(self, wanted: Wanted, secret: bytes, port: int) -> None:
+    def _build_home(self, restore: RestoreRequest, web_secret: bytes, port: int) -> None:
         """Make the home, and mark it as the next. This blocks, and has an event loop of its own."""
         env, scratch = self._env, self._make_scratch()
         home = Home(scratch / "home")
-        report: dict[str, object] = {"way": wanted.way, "replaces": wanted.replaces}
+        report: dict[str, object] = {"way": restore.source, "replaces": restore.is_home_in_use}
 
         def admit_browser(db: sqlite3.Connection) -> None:
-            WEB_SECRET.put(db, secret)
+            WEB_SECRET.put(db, web_secret)
             WEB_PORT.put(db, port)
             WEB_RESTORE_REPORT.put(db, json.dumps(report).encode())
 
         try:
             with asyncio.Runner(loop_factory=system.new_event_loop) as runner:
-                if wanted.way == "backup":
-                    report |= self._unpack(home, wanted)
+                if restore.source == "backup":
+                    report |= self._unpack_backup(home, restore)
                 else:
                     home.folder.mkdir(mode=0o700)
-                    if not wanted.replaces and Home(env.home).config.exists():
+                    if not restore.is_home_in_use and Home(env.home).config.exists():
                         shutil.copy(Home(env.home).config, home.config)
-                    if wanted.way == "words":
-                        self._recover(home, wanted.secret)
+                    if restore.source == "words":
+                        self._recover_keys(home, restore.secret)
                     else:
-                        runner.run(self._join(home, wanted.secret))
-                self._note_progress(0, 0, "starting")
-                runner.run(_try_out(home, admit_browser))
-            self._note_progress(0, 0, "starting")
+                        runner.run(self._join_device(home, restore.secret))
+                self._set_progress(0, 0, "starting")
+                runner.run(_open_on_trial(home, admit_browser))
+            self._set_progress(0, 0, "starting")
             author = read_author_id(home.keys)
             stage_restored_home(env.home, home.folder, now=env.now())
-            mark_words_shown_if_typed(env.home, wanted.secret, author)
+            mark_words_shown_if_typed(env.home, restore.secret, author)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
 
-    def _unpack(self, home: Home, wanted: Wanted) -> dict[str, object]:
+    def _unpack_backup(self, home: Home, restore: RestoreRequest) -> dict[str, object]:
         from pknd.storage.backup.restore import unpack_backup
 
-        if self._upload is None or self.backup is None:
+        if self._upload_folder is None or self.backup is None:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose the backup again")
-        env, seed = self._env, _owner_seed(wanted.secret, self.backup) if wanted.new_key else None
-        done = unpack_backup(
+        env, seed = self._env, _owner_seed(restore.secret, self.backup) if restore.new_key else None
+        unpacked = unpack_backup(
             Home(env.home),
-            self._upload / _UPLOAD_NAME,
+            self._upload_folder / _UPLOAD_NAME,
             home.folder,
-            secret=wanted.secret,
+            secret=restore.secret,
             replace=True,
             now=env.now(),
-            progress=self._note_progress,
+            progress=self._set_progress,
         )
         if seed is not None:
             recover_keys(home.keys, seed, random_bytes=env.random_bytes, in_use=True, new_key=True)
-        return {"made": done.made, "count": done.items, "dropped": done.dropped, "new_key": wanted.new_key}
+        return {
+            "made": unpacked.made,
+            "count": unpacked.items,
+            "dropped": unpacked.dropped,
+            "new_key": restore.new_key,
+        }
 
-    def _recover(self, home: Home, words: str) -> None:
+    def _recover_keys(self, home: Home, words: str) -> None:
         seed = seed_from_words(words)
         if Ed25519Key.from_seed(seed).public == self._env.keys.author:
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already, and needs no recovery")
         recover_keys(home.keys, seed, random_bytes=self._env.random_bytes)
 
-    async def _join(self, home: Home, text: str) -> None:
+    async def _join_device(self, home: Home, text: str) -> None:
         from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 
         env = self._env
         invitation = read_device_invitation(text, now=env.now())
         if invitation.is_by(env.keys.author):
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already", "paste it on the new one")
-        self._note_progress(0, 0, "connecting")
+        self._set_progress(0, 0, "connecting")
         # After a lost answer, the other computer admits only the same guest again.
         save_joining_seed(home.keys, self._joining_seeds.pop(invitation.secret, None))
         try:
@@ -205,7 +213,7 @@ class NextHome:
         finally:
             self._joining_seeds = {invitation.secret: read_joining_seed(home.keys)}
 
-    def _note_progress(self, done: int, total: int, stage: str) -> None:
+    def _set_progress(self, done: int, total: int, stage: str) -> None:
         if self._is_closed:
             raise DomainError("cut-off", "pkn was stopped")
         self.progress = done, total, stage
@@ -225,7 +233,7 @@ def _owner_seed(secret: str, backup: Header) -> bytes:
     return seed
 
 
-async def _try_out(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
+async def _open_on_trial(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
     """Open settings and database as a start does. Those of a newer pkn are thus refused in time."""
     ConfigFile(home.config, {})
     store = Store.open(home.folder)
@@ -235,16 +243,16 @@ async def _try_out(home: Home, write: Callable[[sqlite3.Connection], None]) -> N
         await store.close()
 
 
-async def _delete(folder: Path | None) -> None:
+async def _delete_folder(folder: Path | None) -> None:
     if folder is not None:
         await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
 
 
-def _explained(error: Exception) -> DomainError:
+def _to_domain_error(error: Exception) -> DomainError:
     if isinstance(error, DomainError):
         return error
     if isinstance(error, OSError):
         message = f"pkn could not write to this computer: {error.strerror or error}"
-        return DomainError("system", message, _NEEDS_SPACE)
+        return DomainError("system", message, _SPACE_HINT)
     log.traceback_of(error)
     return DomainError("internal", f"unexpected error: {type(error).__name__}: {error}")

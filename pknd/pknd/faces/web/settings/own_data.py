@@ -17,52 +17,54 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.storage.backup.completeness import incomplete_backup_path
 from pknd.storage.backup.program import run_backup
 from pknd.storage.store.engine.backups import snapshot_prefix
 
-_SENT_BYTES = 1024 * 1024
+_CHUNK_BYTES = 1024 * 1024
 
 
 def routes() -> list[web.RouteDef]:
     # All are forms: no link or picture in a text can ask for them.
     return [
-        web.post("/machine/words", _words),
-        web.post("/machine/backup", _backup),
-        web.post("/machine/export", _export),
+        web.post("/machine/words", _show_recovery_words),
+        web.post("/machine/backup", _download_backup),
+        web.post("/machine/export", _download_export),
     ]
 
 
-async def _words(request: web.Request) -> web.StreamResponse:
+async def _show_recovery_words(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, identity = await face.form(request), face.library.identity
-    words, typed = (await identity.recovery_words()).split(), field(fields, "words").lower()
+    fields, identity = await face.read_form(request), face.library.identity
+    words, typed_words = (await identity.recovery_words()).split(), form_field(fields, "words").lower()
     if "words" not in fields:
         return face.render(request, "recovery.html", recovery=words)
-    if "".join(char if char.isalpha() else " " for char in typed).split() != words:
+    if "".join(char if char.isalpha() else " " for char in typed_words).split() != words:
         return face.render(request, "recovery.html", status=422, recovery=words, is_wrong=True)
     await identity.remove_author_secret()
-    return go_to("/machine#recovery")
+    return redirect_to("/machine#recovery")
 
 
-async def _backup(request: web.Request) -> web.StreamResponse:
+async def _download_backup(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.form(request)
-    async with _scratch(face) as folder:
+    await face.read_form(request)
+    async with _scratch_folder(face) as folder:
         file = folder / f"pkn-{_today(face)}.backup"
-        made = await run_backup("make", folder.parent, file)
-        return await _send(request, file, (incomplete_backup_path(file) if made["lacking"] else file).name)
+        report = await run_backup("make", folder.parent, file)
+        return await _send_file(
+            request, file, (incomplete_backup_path(file) if report["lacking"] else file).name
+        )
 
 
-async def _export(request: web.Request) -> web.StreamResponse:
+async def _download_export(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    everybody, team = bool(field(fields, "everybody")), field(fields, "team") or None
-    async with _scratch(face) as folder:
-        notes = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
-        wanted = ExportRequest(str(notes), everybody, circle=team)
-        async with aclosing(face.transfer.exports.export_markdown(wanted)) as steps:
+    fields = await face.read_form(request)
+    everybody, team = bool(form_field(fields, "everybody")), form_field(fields, "team") or None
+    async with _scratch_folder(face) as folder:
+        export_folder = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
+        export_request = ExportRequest(str(export_folder), everybody, circle=team)
+        async with aclosing(face.transfer.exports.export_markdown(export_request)) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
         if team:
             if not summary.items:
@@ -72,11 +74,13 @@ async def _export(request: web.Request) -> web.StreamResponse:
         elif not summary.items:
             hint = "the pages that you co-wrote are among everybody's notes" if summary.notes else ""
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet", hint)
-        file = await asyncio.to_thread(_zipped, notes, summary)
-        return await _send(request, file, (incomplete_backup_path(file) if summary.missing else file).name)
+        file = await asyncio.to_thread(_zip_export, export_folder, summary)
+        return await _send_file(
+            request, file, (incomplete_backup_path(file) if summary.missing else file).name
+        )
 
 
-def _zipped(folder: Path, summary: ExportSummary) -> Path:
+def _zip_export(folder: Path, summary: ExportSummary) -> Path:
     file = folder.with_suffix(".zip")
     with zipfile.ZipFile(
         file, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False
@@ -85,12 +89,12 @@ def _zipped(folder: Path, summary: ExportSummary) -> Path:
             archive.write(path, path.relative_to(folder.parent).as_posix())
         for name, notes in (("MISSING.txt", summary.missing), ("NOTES.txt", summary.notes)):
             if notes:
-                archive.writestr(name, "".join(f"{one.path}: {one.note}\n" for one in notes))
+                archive.writestr(name, "".join(f"{note.path}: {note.note}\n" for note in notes))
     return file
 
 
 @asynccontextmanager
-async def _scratch(face: Face) -> AsyncIterator[Path]:
+async def _scratch_folder(face: Face) -> AsyncIterator[Path]:
     """Make a folder in the home. By its name the store deletes it if the daemon is killed."""
     folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), face.home)
     try:
@@ -99,13 +103,13 @@ async def _scratch(face: Face) -> AsyncIterator[Path]:
         await asyncio.to_thread(shutil.rmtree, folder)
 
 
-async def _send(request: web.Request, path: Path, name: str) -> web.StreamResponse:
+async def _send_file(request: web.Request, path: Path, name: str) -> web.StreamResponse:
     response = web.StreamResponse(headers={"Content-Disposition": f'attachment; filename="{name}"'})
     response.content_length = (await asyncio.to_thread(path.stat)).st_size
     await response.prepare(request)
     with await asyncio.to_thread(lambda: path.open("rb")) as file:
-        while part := await asyncio.to_thread(file.read, _SENT_BYTES):
-            await response.write(part)
+        while chunk := await asyncio.to_thread(file.read, _CHUNK_BYTES):
+            await response.write(chunk)
     return response
 
 

@@ -8,111 +8,120 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import did_key
 from pkn_system import system
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.large_files import sent_file
-from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.settings.login import try_install
-from pknd.faces.web.settings.next_home import NEXT_HOME, Wanted
+from pknd.faces.web.common.large_files import read_uploaded_file
+from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.settings.login import try_install_service
+from pknd.faces.web.settings.next_home import NEXT_HOME, RestoreRequest
 
-_FORM = "/restore/{way:backup|words|computer}"
+_FORM_ROUTE = "/restore/{way:backup|words|computer}"
 _MAX_SECRET_CHARS = 4096
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/restore", _choose),
-        web.get(_FORM, _ask),
-        web.post(_FORM, _begin),
-        web.post("/restore/file", _receive),
-        web.post("/restore/cancel", _cancel),
+        web.get("/restore", _show_sources),
+        web.get(_FORM_ROUTE, _show_form),
+        web.post(_FORM_ROUTE, _begin_restore),
+        web.post("/restore/file", _receive_backup),
+        web.post("/restore/cancel", _cancel_restore),
         web.get("/restore/state", _show_state),
-        web.post("/restore/state", _go_on),
+        web.post("/restore/state", _finish_restore),
     ]
 
 
-async def _is_used(face: Face) -> bool:
-    me = (await face.near()).me
+async def _is_home_in_use(face: Face) -> bool:
+    me = (await face.known_people_with_counts()).me
     return bool(me and me.items) or not await face.library.identity.needs_name()
 
 
-async def _choose(request: web.Request) -> web.StreamResponse:
+async def _show_sources(request: web.Request) -> web.StreamResponse:
     return request.app[FACE].render(request, "welcome/returning.html", is_cut_off=False)
 
 
-async def _ask(request: web.Request) -> web.StreamResponse:
+async def _show_form(request: web.Request) -> web.StreamResponse:
     if request.app[NEXT_HOME].progress:
-        return go_to("/restore/state")
-    return await _form(request, request.match_info["way"])
+        return redirect_to("/restore/state")
+    return await _render_form(request, request.match_info["way"])
 
 
-async def _form(
-    request: web.Request, way: str, tried: Wanted | None = None, trouble: DomainError | None = None
+async def _render_form(
+    request: web.Request,
+    source: str,
+    last_attempt: RestoreRequest | None = None,
+    failure: DomainError | None = None,
 ) -> web.StreamResponse:
-    face, backup = request.app[FACE], request.app[NEXT_HOME].backup if way == "backup" else None
+    face, backup = request.app[FACE], request.app[NEXT_HOME].backup if source == "backup" else None
     me = await face.library.identity.identity()
     return face.render(
         request,
         "welcome/restore.html",
-        status=422 if trouble else 200,
-        way=way,
-        tried=tried,
-        trouble=trouble,
+        status=422 if failure else 200,
+        way=source,
+        tried=last_attempt,
+        trouble=failure,
         backup=backup,
         me=me,
         is_mine=backup is not None and did_key(backup.author) == me.id,
-        is_used=await _is_used(face),
+        is_used=await _is_home_in_use(face),
     )
 
 
-async def _receive(request: web.Request) -> web.StreamResponse:
+async def _receive_backup(request: web.Request) -> web.StreamResponse:
     try:
-        await request.app[NEXT_HOME].receive(await sent_file(request), request.content_length or 0)
+        await request.app[NEXT_HOME].receive_backup(
+            await read_uploaded_file(request), request.content_length or 0
+        )
     except DomainError as error:
-        return await _form(request, "backup", trouble=error)
-    return go_to("/restore/backup")
+        return await _render_form(request, "backup", failure=error)
+    return redirect_to("/restore/backup")
 
 
-async def _cancel(request: web.Request) -> web.StreamResponse:
-    await request.app[FACE].form(request)
+async def _cancel_restore(request: web.Request) -> web.StreamResponse:
+    await request.app[FACE].read_form(request)
     await request.app[NEXT_HOME].cancel()
-    return go_to("/restore/backup")
+    return redirect_to("/restore/backup")
 
 
-async def _begin(request: web.Request) -> web.StreamResponse:
-    face, way = request.app[FACE], request.match_info["way"]
-    fields = await face.form(request)
-    new_key = bool(field(fields, "new_key"))
-    wanted = Wanted(way, field(fields, "secret")[:_MAX_SECRET_CHARS], new_key, await _is_used(face))
-    if wanted.replaces and field(fields, "sure") != "yes":
+async def _begin_restore(request: web.Request) -> web.StreamResponse:
+    face, source = request.app[FACE], request.match_info["way"]
+    fields = await face.read_form(request)
+    new_key = bool(form_field(fields, "new_key"))
+    restore = RestoreRequest(
+        source, form_field(fields, "secret")[:_MAX_SECRET_CHARS], new_key, await _is_home_in_use(face)
+    )
+    if restore.is_home_in_use and form_field(fields, "sure") != "yes":
         question = DomainError(ErrorCode.UNCONFIRMED, "pkn is in use here", "tick the box to replace it")
-        return await _form(request, way, wanted, question)
-    request.app[NEXT_HOME].begin(wanted)
+        return await _render_form(request, source, restore, question)
+    request.app[NEXT_HOME].begin(restore)
     # A redirect could arrive while the daemon starts again.
     return await _show_state(request)
 
 
 async def _show_state(request: web.Request) -> web.StreamResponse:
     """Show the progress or the failure. After a success, the daemon's next run answers with the report."""
-    face, work = request.app[FACE], request.app[NEXT_HOME]
-    if work.progress:
-        return face.render(request, "welcome/progress.html", status=202, progress=work.progress)
-    if work.failure:
+    face, next_home = request.app[FACE], request.app[NEXT_HOME]
+    if next_home.progress:
+        return face.render(request, "welcome/progress.html", status=202, progress=next_home.progress)
+    if next_home.failure:
         # Shown once, because the form has mistyped words again.
-        (tried, error), work.failure = work.failure, None
-        return await _form(request, tried.way, tried, error)
-    if (report := await work.report()) is None:
+        (last_attempt, error), next_home.failure = next_home.failure, None
+        return await _render_form(request, last_attempt.source, last_attempt, error)
+    if (report := await next_home.report()) is None:
         return face.render(request, "welcome/returning.html", is_cut_off="begun" in request.query)
     return face.render(
         request, "welcome/back.html", report=report, home=face.home, login_risk=system.login_risk
     )
 
 
-async def _go_on(request: web.Request) -> web.StreamResponse:
+async def _finish_restore(request: web.Request) -> web.StreamResponse:
     face, warnings = request.app[FACE], []
-    if field(await face.form(request), "login"):
-        warnings += await try_install(face.home)
+    if form_field(await face.read_form(request), "login"):
+        warnings += await try_install_service(face.home)
     report = await request.app[NEXT_HOME].report()
     await request.app[NEXT_HOME].forget_report()
     if report and report["way"] == "words":
         # Friends do not keep the choice to be in a team, and there is nothing to review yet.
-        return face.saved(request, "/circles", warnings)
-    return face.saved(request, "/review" if (await face.services.review.review()).waiting else "/", warnings)
+        return face.redirect_with_warnings(request, "/circles", warnings)
+    return face.redirect_with_warnings(
+        request, "/review" if (await face.services.review.review()).waiting else "/", warnings
+    )

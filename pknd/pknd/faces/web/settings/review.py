@@ -7,48 +7,48 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.face import FACE, form_field, redirect_to
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/review", _show),
-        web.post("/review", _resume),
+        web.get("/review", _show_review),
+        web.post("/review", _resume_sharing),
         web.post("/review/private", _keep_private),
-        web.post("/review/{kind:person|folder|feed|invitation|join}", _drop),
+        web.post("/review/{kind:person|folder|feed|invitation|join}", _remove_from_review),
     ]
 
 
-async def _show(request: web.Request) -> web.StreamResponse:
+async def _show_review(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     return face.render(
         request,
         "review.html",
         review=await face.services.review.review(),
-        devices={one.id: one for one in (await face.network.devices.devices()).devices},
-        values={one.key: one.value for one in (await face.social.settings.settings()).settings},
+        devices={device.id: device for device in (await face.network.devices.devices()).devices},
+        values={setting.key: setting.value for setting in (await face.social.settings.settings()).settings},
     )
 
 
-async def _resume(request: web.Request) -> web.StreamResponse:
+async def _resume_sharing(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.services.review.resume(field(await face.form(request), "digest"))
-    return go_to("/review")
+    await face.services.review.resume(form_field(await face.read_form(request), "digest"))
+    return redirect_to("/review")
 
 
 async def _keep_private(request: web.Request) -> web.StreamResponse:
     """Import a file as a private item. A followed folder keeps that audience."""
     face = request.app[FACE]
-    wanted = ImportRequest((field(await face.form(request), "file"),), "private")
-    *_, summary = [step async for step in face.transfer.work.import_paths(wanted)]
+    import_request = ImportRequest((form_field(await face.read_form(request), "file"),), "private")
+    *_, summary = [step async for step in face.transfer.work.import_paths(import_request)]
     if isinstance(summary, ImportSummary) and summary.failed:
         raise DomainError(ErrorCode.NOT_CAPTURED, summary.failed[0].error)
-    return go_to("/review")
+    return redirect_to("/review")
 
 
-async def _drop(request: web.Request) -> web.StreamResponse:
+async def _remove_from_review(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    services, ref = face.services, field(await face.form(request), "ref")
+    services, ref = face.services, form_field(await face.read_form(request), "ref")
     match request.match_info["kind"]:
         case "person":
             await services.social.people.untrust(ref)
@@ -62,4 +62,4 @@ async def _drop(request: web.Request) -> web.StreamResponse:
             await services.network.invitations.remove(int(ref))
         case "join":
             await services.network.joins.give_up(int(ref))
-    return go_to("/review")
+    return redirect_to("/review")

@@ -25,134 +25,151 @@ from pkn_protocol.invitations.text import is_friend_invitation
 from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
-from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.settings.login import try_install
-from pknd.faces.web.teams.invitations import preview
+from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.settings.login import try_install_service
+from pknd.faces.web.teams.invitations import preview_readable_items
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
 """A team without a front page keeps its newcomers waiting so long."""
-_GATHER_SECONDS = 0.1
-_UNREACHED = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
+_DEBOUNCE_SECONDS = 0.1
+_UNREACHED_WARNING = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
 _FIELDS = ("name", "link", "team", "login", "sure")
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/welcome", _choose),
-        web.post("/welcome", _begin),
-        web.get("/join", _offer),
-        web.post("/join", _begin),
+        web.get("/welcome", _show_welcome),
+        web.post("/welcome", _submit_form),
+        web.get("/join", _show_join_form),
+        web.post("/join", _submit_form),
     ]
 
 
-async def _choose(request: web.Request) -> web.StreamResponse:
-    face, way = request.app[FACE], request.query.get("way", "")
+async def _show_welcome(request: web.Request) -> web.StreamResponse:
+    face, choice = request.app[FACE], request.query.get("way", "")
     if not await face.library.identity.needs_name():
-        return go_to("/")
-    if way in ("team", "notes"):
-        return _form(request, way, await _defaults(face))
+        return redirect_to("/")
+    if choice in ("team", "notes"):
+        return _render_form(request, choice, await _form_defaults(face))
     return face.render(request, "welcome/ways.html")
 
 
-async def _offer(request: web.Request) -> web.StreamResponse:
+async def _show_join_form(request: web.Request) -> web.StreamResponse:
     """Show the form for joining, filled in if an invitation file was opened. This dials nobody."""
     face = request.app[FACE]
-    typed, text = await _defaults(face), face.offers.get(request.query.get("offer", ""))
-    if text is None:
-        return _form(request, "join", typed)
+    form_values, invitation = (
+        await _form_defaults(face),
+        face.opened_invitations.get(request.query.get("offer", "")),
+    )
+    if invitation is None:
+        return _render_form(request, "join", form_values)
     try:
-        is_team = face.network.joins.check_invitation(text).kind is Kind.CIRCLE
+        is_team = face.network.joins.check_invitation(invitation).kind is Kind.CIRCLE
     except DomainError as error:
-        return _form(request, "join", typed, trouble=error)
+        return _render_form(request, "join", form_values, failure=error)
     offer = {
         "is_team": is_team,
-        "team": read_message_field(text, TEAM_LABEL),
-        "inviter": read_message_field(text, INVITER_LABEL),
+        "team": read_message_field(invitation, TEAM_LABEL),
+        "inviter": read_message_field(invitation, INVITER_LABEL),
     }
-    return _form(request, "join", typed | {"link": text}, offer=offer)
+    return _render_form(request, "join", form_values | {"link": invitation}, offer=offer)
 
 
-async def _defaults(face: Face) -> dict[str, str]:
+async def _form_defaults(face: Face) -> dict[str, str]:
     if not await face.library.identity.needs_name():
         return {}
     return {"name": "", "login": "" if system.login_risk else "on"}
 
 
-def _form(
+def _render_form(
     request: web.Request,
-    way: str,
-    typed: Mapping[str, str],
+    choice: str,
+    form_values: Mapping[str, str],
     *,
-    trouble: DomainError | None = None,
+    failure: DomainError | None = None,
     offer: Mapping[str, object] | None = None,
 ) -> web.StreamResponse:
     return request.app[FACE].render(
         request,
         "welcome/form.html",
-        status=422 if trouble else 200,
-        way=way,
-        is_new="name" in typed,
-        typed={**dict.fromkeys(_FIELDS, ""), **typed},
-        trouble=trouble,
+        status=422 if failure else 200,
+        way=choice,
+        is_new="name" in form_values,
+        typed={**dict.fromkeys(_FIELDS, ""), **form_values},
+        trouble=failure,
         offer=offer,
         login_risk=system.login_risk,
     )
 
 
-async def _begin(request: web.Request) -> web.StreamResponse:
+async def _submit_form(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
-    typed = {name: field(fields, name).strip() for name in _FIELDS if name in fields}
+    fields = await face.read_form(request)
+    form_values = {name: form_field(fields, name).strip() for name in _FIELDS if name in fields}
     if await face.library.identity.needs_name():
-        typed.setdefault("name", "")
+        form_values.setdefault("name", "")
     if isinstance(upload := fields.get("file"), web.FileField):
         with upload.file as file:
-            typed["link"] = decode_file(await asyncio.to_thread(file.read, MAX_FILE_BYTES))
-    link = typed.get("link", "")
-    way = "join" if link or request.path == "/join" else "team" if "team" in typed else "notes"
-    shown = await preview(request, "/connect", {"address": link}) if is_friend_invitation(link) else None
+            form_values["link"] = decode_file(await asyncio.to_thread(file.read, MAX_FILE_BYTES))
+    link = form_values.get("link", "")
+    choice = "join" if link or request.path == "/join" else "team" if "team" in form_values else "notes"
+    preview_page = (
+        await preview_readable_items(request, "/connect", {"address": link})
+        if is_friend_invitation(link)
+        else None
+    )
     try:
-        address, warnings = await _take_way(face, way if shown is None else "notes", typed)
+        address, warnings = await _apply_choice(
+            face, choice if preview_page is None else "notes", form_values
+        )
     except DomainError as error:
-        return _form(request, way, typed, trouble=error)
-    if typed.get("login"):
-        warnings += await try_install(face.home)
-    onward = face.saved(request, address, warnings)
-    if shown is not None:
-        return shown
-    return await mailbox_form(request, {"link": link}) if has_mailbox(link) else onward
+        return _render_form(request, choice, form_values, failure=error)
+    if form_values.get("login"):
+        warnings += await try_install_service(face.home)
+    redirect = face.redirect_with_warnings(request, address, warnings)
+    if preview_page is not None:
+        return preview_page
+    return await mailbox_form(request, {"link": link}) if has_mailbox(link) else redirect
 
 
-async def _take_way(face: Face, way: str, typed: Mapping[str, str]) -> tuple[str, list[str]]:
+async def _apply_choice(face: Face, choice: str, form_values: Mapping[str, str]) -> tuple[str, list[str]]:
     """Return the address to go to, and warnings to show there."""
-    link = typed.get("link", "")
-    if typed.get("name") == "":
+    link = form_values.get("link", "")
+    if form_values.get("name") == "":
         raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
-    if way == "join":
+    if choice == "join":
         if not link:
             raise DomainError(ErrorCode.BAD_REQUEST, "paste the invitation, or choose its file")
         face.network.joins.check_invitation(link)
-    if "name" in typed:
+    if "name" in form_values:
         # Before the rest, because a team lists people by the name that they have when they join.
-        await face.social.settings.set("name", typed["name"])
+        await face.social.settings.set("name", form_values["name"])
         await face.network.devices.save_default_name()
-    if way == "notes":
+    if choice == "notes":
         return "/write?to=private", []
-    if way == "team":
-        return _team_address((await face.social.circles.create(typed["team"], CircleRequest())).name), []
-    return ("/", []) if has_mailbox(link) else await _join(face, JoinRequest(link, yes="sure" in typed))
+    if choice == "team":
+        return _team_address(
+            (await face.social.circles.create(form_values["team"], CircleRequest())).name
+        ), []
+    return (
+        ("/", [])
+        if has_mailbox(link)
+        else await _accept_invitation(face, JoinRequest(link, yes="sure" in form_values))
+    )
 
 
-async def _join(face: Face, wanted: JoinRequest) -> tuple[str, list[str]]:
-    joining = await face.network.joins.join(wanted)
+async def _accept_invitation(face: Face, join_request: JoinRequest) -> tuple[str, list[str]]:
+    joining = await face.network.joins.join(join_request)
     if joining.person is not None and joining.circle is None:
         return f"/people/{joining.person.id}", []
     if joining.circle is None:
-        return ("/circles", []) if joining.kind == "circle" else ("/people", [_UNREACHED])
-    is_here = partial(_has_front_page, face, joining.circle.name)
-    await face.changes.wait_until(is_here, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_GATHER_SECONDS)
+        return ("/circles", []) if joining.kind == "circle" else ("/people", [_UNREACHED_WARNING])
+    has_front_page = partial(_has_front_page, face, joining.circle.name)
+    await face.changes.wait_until(
+        has_front_page, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_DEBOUNCE_SECONDS
+    )
     return _team_address(joining.circle.name), []
 
 
@@ -162,6 +179,6 @@ def _team_address(name: str) -> str:
 
 async def _has_front_page(face: Face, circle: str) -> bool:
     view = TreeView(
-        await face.library.collections.branch(TreeRequest(circle, limit=1)), await face.speakers()
+        await face.library.collections.branch(TreeRequest(circle, limit=1)), await face.known_people()
     )
     return any(entry.is_front for entry in view.folder.entries)

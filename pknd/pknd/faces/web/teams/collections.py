@@ -17,211 +17,254 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.paths import TOP, trail, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.trees import TreeView, folder_meant, with_destination
-from pknd.faces.web.common.words import sentence
-from pknd.faces.web.face import FACE, ON_PHONE, Face, Near, field, go_to, number
-from pknd.faces.web.news.watching import folder_bell
-from pknd.faces.web.pages.formatted import formatted
-from pknd.faces.web.pages.versions import may_edit, note_read
-from pknd.faces.web.teams.recent_changes import recent_lines
+from pknd.faces.web.common.trees import TreeView, expand_destination, resolve_typed_folder
+from pknd.faces.web.common.words import as_sentence
+from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, form_field, query_number, redirect_to
+from pknd.faces.web.news.watching import folder_watch_button
+from pknd.faces.web.pages.formatted import format_item_text
+from pknd.faces.web.pages.versions import mark_as_read, may_edit
+from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.library.editing.moves import no_such_folder_error
 from pknd.storage.store.records.trees import Folder
 
-_LISTED, _CHANGES, _NAMED = 100, 50, 10
-_POSITIONS = 500
+_MAX_LISTED_ENTRIES, _CHANGES_PER_PAGE, _MAX_NAMED_UNMOVED = 100, 50, 10
+_MAX_POSITIONS = 500
 """Neighbours that the form for a move offers."""
 _FETCH_SECONDS = 2.0
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/mine", _mine),
-        web.get("/folder", _folder),
-        web.get("/recent", _recent),
-        web.get("/move", _move_form),
-        web.post("/move", _move),
+        web.get("/mine", _go_to_own_page),
+        web.get("/folder", _show_folder),
+        web.get("/recent", _show_recent_changes),
+        web.get("/move", _show_move_form),
+        web.post("/move", _handle_move),
     ]
 
 
-async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: int = 0) -> dict[str, Any]:
+async def folder_context(
+    face: Face, tree_request: TreeRequest, known_people: KnownPeople, *, skip: int = 0
+) -> dict[str, Any]:
     """Gather what the templates in collection/ show of one folder."""
-    tree = TreeView(await face.library.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
+    tree = TreeView(
+        await face.library.collections.branch(replace(tree_request, limit=_MAX_LISTED_ENTRIES), skip=skip),
+        known_people,
+    )
     entries = tree.folder.entries
-    titles = Counter(one.title for one in entries)
+    titles = Counter(entry.title for entry in entries)
     context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
-    context["bell"] = await folder_bell(face, tree.root, tree.folder.path)
+    context["bell"] = await folder_watch_button(face, tree.root, tree.folder.path)
     context["may_share"] = bool(tree.circle) and any(
-        one.admin and one.name == tree.circle for one in await face.circles()
+        circle.admin and circle.name == tree.circle for circle in await face.joined_circles()
     )
     if entries and entries[0].is_front:
         front = await face.library.items.show(
             tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
         )
-        text = await formatted(face, front)
-        context |= {"front": front, "text": text.html, "contents": text.contents, "may_edit": may_edit(front)}
+        text = await format_item_text(face, front)
+        context |= {"front": front, "text": text.html, "contents": text.outline, "may_edit": may_edit(front)}
         context["stages"] = await face.network.deliveries.stages_of_page(front)
         context["marks"] = await face.library.shelf.marks(front.item)
     return context
 
 
-def folder_request(query: Mapping[str, str], near: Near) -> TreeRequest:
+def folder_request(query: Mapping[str, str], known_people: KnownPeople) -> TreeRequest:
     circle = query.get("circle") or None
-    author = None if circle else query.get("author") or (near.me.id if near.me else None)
-    return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.rows)
+    author = None if circle else query.get("author") or (known_people.me.id if known_people.me else None)
+    return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.row_limit)
 
 
-async def _mine(request: web.Request) -> web.StreamResponse:
-    return go_to(f"/people/{folder_request({}, await request.app[FACE].speakers()).author}")
+async def _go_to_own_page(request: web.Request) -> web.StreamResponse:
+    return redirect_to(f"/people/{folder_request({}, await request.app[FACE].known_people()).author}")
 
 
-async def _folder(request: web.Request) -> web.StreamResponse:
+async def _show_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near = await face.speakers()
-    wanted = folder_request(request.query, near)
-    context = await folder_context(face, wanted, near, skip=number(request.query, "skip"))
+    known_people = await face.known_people()
+    tree_request = folder_request(request.query, known_people)
+    context = await folder_context(face, tree_request, known_people, skip=query_number(request.query, "skip"))
     folder = context["tree"].folder
     if folder.path != TOP and not folder.children:
         raise no_such_folder_error(folder.path)
     if context["front"] is not None:
-        await note_read(request, context["front"])
-    return face.render(request, "collection/folder.html", near=near, **context)
+        await mark_as_read(request, context["front"])
+    return face.render(request, "collection/folder.html", near=known_people, **context)
 
 
-async def _recent(request: web.Request) -> web.StreamResponse:
+async def _show_recent_changes(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near = await face.speakers()
-    wanted = folder_request(request.query, near)
-    tree = TreeView(await face.library.collections.branch(wanted), near)
-    skip = number(request.query, "skip")
-    recent = await recent_lines(face, wanted, limit=_CHANGES, skip=skip)
+    known_people = await face.known_people()
+    tree_request = folder_request(request.query, known_people)
+    tree = TreeView(await face.library.collections.branch(tree_request), known_people)
+    skip = query_number(request.query, "skip")
+    recent = await recent_change_lines(face, tree_request, limit=_CHANGES_PER_PAGE, skip=skip)
     return face.render(
-        request, "collection/recent.html", near=near, tree=tree, recent=recent, later=skip + _CHANGES
+        request,
+        "collection/recent.html",
+        near=known_people,
+        tree=tree,
+        recent=recent,
+        later=skip + _CHANGES_PER_PAGE,
     )
 
 
-async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
+async def _show_move_form(request: web.Request, **context: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    near, collections, item = await face.speakers(), face.library.collections, None
-    wanted = folder_request(request.query, near)
+    known_people, collections, item = await face.known_people(), face.library.collections, None
+    tree_request = folder_request(request.query, known_people)
     if ref := request.query.get("item"):
         item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
-    around = item and await collections.branch_of(item.id, limit=_POSITIONS)
-    tree = TreeView(around or await collections.branch(replace(wanted, limit=_POSITIONS)), near)
-    places = await _places(face, tree.circle, item)
-    names = [] if ON_PHONE in request.app else [one.name for one in places]
+    item_branch = item and await collections.branch_of(item.id, limit=_MAX_POSITIONS)
+    tree = TreeView(
+        item_branch or await collections.branch(replace(tree_request, limit=_MAX_POSITIONS)), known_people
+    )
+    places = await _target_circles(face, tree.circle, item)
+    names = [] if ON_PHONE in request.app else [place.name for place in places]
     return face.render(
         request,
         "collection/move.html",
         item=item,
         tree=tree,
         trees={name: await _subfolders(face, name) for name in names or [tree.circle or ""]},
-        title="" if item else await collections.folder_title(wanted),
+        title="" if item else await collections.folder_title(tree_request),
         places=places,
-        **refused,
+        **context,
     )
 
 
 async def _subfolders(face: Face, circle: str) -> dict[str, list[Folder]]:
     """Map each folder of a tree to those in it."""
-    found = defaultdict(list)
+    subfolders = defaultdict(list)
     tree = await face.library.collections.tree(TreeRequest(circle or None, limit=1), include_circles=False)
-    for one in tree.folders:
-        found[trail(one.path)[-2]].append(Folder(one.path, one.title))
-    return found
+    for folder in tree.folders:
+        subfolders[trail(folder.path)[-2]].append(Folder(folder.path, folder.title))
+    return subfolders
 
 
-async def _places(face: Face, circle: str | None, item: ItemDetail | None) -> list[Circle]:
+async def _target_circles(face: Face, circle: str | None, item: ItemDetail | None) -> list[Circle]:
     """List the team and the sections between which the user may move a page or a folder."""
     circles = await face.writable_circles()
-    here = next((one for one in circles if one.name == circle), None)
-    if here is None or not (here.admin or (item and item.decides and not item.joint)):
+    current = next((candidate for candidate in circles if candidate.name == circle), None)
+    if current is None or not (current.admin or (item and item.decides and not item.joint)):
         return []
-    family = (one for one in circles if (one.team or one.name) == (here.team or here.name))
-    return sorted(family, key=lambda one: (bool(one.team), one.name))
+    family = (
+        candidate
+        for candidate in circles
+        if (candidate.team or candidate.name) == (current.team or current.name)
+    )
+    return sorted(family, key=lambda relative: (bool(relative.team), relative.name))
 
 
-async def _move(request: web.Request) -> web.StreamResponse:
+async def _handle_move(request: web.Request) -> web.StreamResponse:
     """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
     face, item = request.app[FACE], request.query.get("item")
-    form = with_destination(await face.form(request))
-    if field(form, "to") not in ("", field(form, "circle")):
+    form = expand_destination(await face.read_form(request))
+    if form_field(form, "to") not in ("", form_field(form, "circle")):
         # The form goes on to the plan, which is closed to phones.
-        plan = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
-        return web.Response(status=307, headers={"Location": plan})
-    near = await face.speakers()
-    wanted, collections = folder_request(request.query, near), face.library.collections
-    side, _, neighbour = field(form, "position").partition(":")
+        plan_url = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
+        return web.Response(status=307, headers={"Location": plan_url})
+    known_people = await face.known_people()
+    tree_request, collections = folder_request(request.query, known_people), face.library.collections
+    side, _, neighbour = form_field(form, "position").partition(":")
     move = MoveRequest(
         None,
         item,
         request.query.get("path"),
-        wanted.circle,
+        tree_request.circle,
         before=neighbour if side == "before" else None,
         after=neighbour if side == "after" else None,
         first=side == "first",
         # An untouched field must not undo a colleague's new title.
-        title=field(form, "title") if field(form, "title") != field(form, "old_title") else None,
-        mine=wanted.circle is None and (not item or "author" in request.query or "viewed" in form),
+        title=form_field(form, "title")
+        if form_field(form, "title") != form_field(form, "old_title")
+        else None,
+        mine=tree_request.circle is None and (not item or "author" in request.query or "viewed" in form),
     )
     try:
-        folder = await _destination(face, item, wanted, form)
-        if "parent" in form and folder and folder != typed_path(wanted.folder):
-            there = TreeView(await collections.branch(replace(wanted, folder=folder, limit=1)), near)
-            if there.folder.children and field(form, "merge") != folder:
-                return await _move_form(request, status=409, merges=there, typed=form)
+        folder = await _read_destination(face, item, tree_request, form)
+        if "parent" in form and folder and folder != typed_path(tree_request.folder):
+            target_tree = TreeView(
+                await collections.branch(replace(tree_request, folder=folder, limit=1)), known_people
+            )
+            if target_tree.folder.children and form_field(form, "merge") != folder:
+                return await _show_move_form(request, status=409, merges=target_tree, typed=form)
         async with aclosing(collections.move(replace(move, to=folder))) as steps:
-            [done] = [step async for step in steps if isinstance(step, MoveSummary)]
+            [summary] = [step async for step in steps if isinstance(step, MoveSummary)]
     except DomainError as error:
         if "viewed" in form:
-            return web.json_response({"warnings": [sentence(error.message)]})
-        return await _move_form(request, status=422, refusal=error, typed=form)
-    warnings = [*done.notes, *left_behind(done.left)]
+            return web.json_response({"warnings": [as_sentence(error.message)]})
+        return await _show_move_form(request, status=422, refusal=error, typed=form)
+    warnings = [*summary.notes, *unmoved_warnings(summary.left)]
     if "viewed" in form:
-        onward = await _onward(face, near, field(form, "viewed"), done.to)
-        if onward is not None:
-            face.saved(request, onward, warnings)
-        return web.json_response({"to": done.to, "onward": onward, "warnings": [*map(sentence, warnings)]})
+        next_url = await _address_after_move(face, known_people, form_field(form, "viewed"), summary.to)
+        if next_url is not None:
+            face.redirect_with_warnings(request, next_url, warnings)
+        return web.json_response(
+            {"to": summary.to, "onward": next_url, "warnings": [*map(as_sentence, warnings)]}
+        )
     if item:
-        return face.saved(request, f"/items/{quote(item, safe='')}", warnings)
-    return face.saved(request, (await first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+        return face.redirect_with_warnings(request, f"/items/{quote(item, safe='')}", warnings)
+    return face.redirect_with_warnings(
+        request,
+        (await first_existing_folder(face, known_people, tree_request, summary.to, tree_request.folder))[1],
+        warnings,
+    )
 
 
-async def _destination(face: Face, item: str | None, old: TreeRequest, form: Mapping[str, Any]) -> str | None:
+async def _read_destination(
+    face: Face, item: str | None, source: TreeRequest, form: Mapping[str, Any]
+) -> str | None:
     """Read an item's new folder, or a folder's new path."""
     if "parent" in form:
-        parent = await folder_meant(face, old.circle, field(form, "parent"))
-        typed = typed_path(f"{parent}/{field(form, 'name')}")
-        if (path := await folder_meant(face, old.circle, typed)) == typed_path(old.folder):
-            return typed  # a new spelling of its name
-        if typed_path(old.folder) in trail(path)[1:-1]:
+        parent = await resolve_typed_folder(face, source.circle, form_field(form, "parent"))
+        new_path = typed_path(f"{parent}/{form_field(form, 'name')}")
+        if (path := await resolve_typed_folder(face, source.circle, new_path)) == typed_path(source.folder):
+            return new_path  # a new spelling of its name
+        if typed_path(source.folder) in trail(path)[1:-1]:
             raise DomainError(ErrorCode.BAD_REQUEST, "a folder cannot go inside itself", "choose another one")
         return path
-    folder = field(form, "folder") if "folder" in form else None
+    folder = form_field(form, "folder") if "folder" in form else None
     # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
     if item and folder and "viewed" not in form:
         moved = await face.library.items.show(item, fetch=False, timeout_s=0, related=False)
-        return await folder_meant(face, moved.audience, folder)
+        return await resolve_typed_folder(face, moved.audience, folder)
     return folder
 
 
-def left_behind(left: Sequence[UnmovedItem]) -> list[str]:
-    named = [f"“{one.title}” stays where it was: {one.reason}" for one in left[:_NAMED]]
-    return [*named, f"{len(left) - _NAMED} more stay there too"] if left[_NAMED:] else named
+def unmoved_warnings(unmoved: Sequence[UnmovedItem]) -> list[str]:
+    warnings = [
+        f"“{unmoved_item.title}” stays where it was: {unmoved_item.reason}"
+        for unmoved_item in unmoved[:_MAX_NAMED_UNMOVED]
+    ]
+    return (
+        [*warnings, f"{len(unmoved) - _MAX_NAMED_UNMOVED} more stay there too"]
+        if unmoved[_MAX_NAMED_UNMOVED:]
+        else warnings
+    )
 
 
-async def _onward(face: Face, near: Near, viewed: str, to: str) -> str | None:
+async def _address_after_move(
+    face: Face, known_people: KnownPeople, viewed_url: str, new_path: str
+) -> str | None:
     """Find another address for the view of a folder that has moved, or has lost its last item."""
-    if not viewed.startswith("/folder?"):
+    if not viewed_url.startswith("/folder?"):
         return None
-    wanted = folder_request(dict(parse_qsl(viewed.partition("?")[2])), near)
-    path, address = await first_folder(face, near, wanted, wanted.folder, to)
-    return None if path == wanted.folder else address
+    tree_request = folder_request(dict(parse_qsl(viewed_url.partition("?")[2])), known_people)
+    path, address = await first_existing_folder(
+        face, known_people, tree_request, tree_request.folder, new_path
+    )
+    return None if path == tree_request.folder else address
 
 
-async def first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
+async def first_existing_folder(
+    face: Face, known_people: KnownPeople, tree_request: TreeRequest, *paths: str
+) -> tuple[str, str]:
     """Choose the first of some folders that exists, or else the top. Return its path and its address."""
     for path in (*paths, TOP):
-        tree = TreeView(await face.library.collections.branch(replace(wanted, folder=path, limit=1)), near)
+        tree = TreeView(
+            await face.library.collections.branch(replace(tree_request, folder=path, limit=1)), known_people
+        )
         if tree.folder.children:
             break
     return path, tree.address(tree.folder.path)

@@ -16,127 +16,136 @@ from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.message import InvitationMessage, write_message
 from pkn_protocol.invitations.text import is_friend_invitation, read_invitation
 from pknd.base.errors import DomainError
-from pknd.faces.web.common.words import moment
-from pknd.faces.web.face import FACE, field, go_to
-from pknd.faces.web.teams.circles import ask_or_raise
-from pknd.faces.web.teams.folders import Run, begin_run
+from pknd.faces.web.common.words import format_date_time
+from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.teams.circles import confirm_or_raise
+from pknd.faces.web.teams.folders import BulkRun, begin_bulk_run
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 
 _DIAL_SECONDS = 15.0
-_MODULE_PIXELS = 6
-_MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
+_QR_MODULE_PIXELS = 6
+_VALIDITY_MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.post("/invitations", _after_preview),
-        web.get(r"/invitations/{number:\d{1,15}}", _show),
-        web.post(r"/invitations/{number:\d{1,15}}/file", _download),
-        web.post(r"/invitations/{number:\d{1,15}}/remove", _remove),
-        web.post("/connect", _after_preview),
-        web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up),
+        web.post("/invitations", _invite_or_connect),
+        web.get(r"/invitations/{number:\d{1,15}}", _show_invitation),
+        web.post(r"/invitations/{number:\d{1,15}}/file", _download_invitation),
+        web.post(r"/invitations/{number:\d{1,15}}/remove", _remove_invitation),
+        web.post("/connect", _invite_or_connect),
+        web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up_join),
     ]
 
 
-async def preview(request: web.Request, action: str, fields: Mapping[str, Any]) -> web.StreamResponse | None:
+async def preview_readable_items(
+    request: web.Request, action: str, fields: Mapping[str, Any]
+) -> web.StreamResponse | None:
     """Show what the new friend will read, if anything, with a form that sends the fields on to `action`."""
     face = request.app[FACE]
     if "previewed" in fields or not (readable := await face.social.people.summarise_readable()).items:
         return None
-    kept = {name: field(fields, name) for name in ("name", "lasts", "address")}
-    return face.render(request, "readable.html", readable=readable, action=action, kept=kept)
+    carried_fields = {name: form_field(fields, name) for name in ("name", "lasts", "address")}
+    return face.render(request, "readable.html", readable=readable, action=action, kept=carried_fields)
 
 
-async def _after_preview(request: web.Request) -> web.StreamResponse:
+async def _invite_or_connect(request: web.Request) -> web.StreamResponse:
     """Make or accept an invitation. A personal one waits for the user's choice about their earlier notes."""
-    face, act = request.app[FACE], _invite if request.path == "/invitations" else _connect
-    fields = await face.form(request)
+    face, handler = request.app[FACE], _create_invitation if request.path == "/invitations" else _connect
+    fields = await face.read_form(request)
     makes_friend = (
-        not field(fields, "circle") if act is _invite else is_friend_invitation(field(fields, "address"))
+        not form_field(fields, "circle")
+        if handler is _create_invitation
+        else is_friend_invitation(form_field(fields, "address"))
     )
-    if makes_friend and (shown := await preview(request, request.path, fields)) is not None:
-        return shown
-    if not field(fields, "private"):
-        return await act(request, fields)
-    run = Run("Making your notes private", lambda later, _: act(later, fields), 0)
-    return begin_run(request, run, face.library.trusted_notes.make_private())
+    if (
+        makes_friend
+        and (preview_page := await preview_readable_items(request, request.path, fields)) is not None
+    ):
+        return preview_page
+    if not form_field(fields, "private"):
+        return await handler(request, fields)
+    run = BulkRun("Making your notes private", lambda later_request, _: handler(later_request, fields), 0)
+    return begin_bulk_run(request, run, face.library.trusted_notes.make_private())
 
 
-async def _invite(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
+async def _create_invitation(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     face = request.app[FACE]
-    name = " ".join(field(fields, "name").split()) or None
-    minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
-    made = await face.network.invitations.invite(
-        InviteRequest(minutes, name, circle=circle, reader=field(fields, "role") == "reader")
+    name = " ".join(form_field(fields, "name").split()) or None
+    minutes, circle = _VALIDITY_MINUTES.get(form_field(fields, "lasts")), form_field(fields, "circle") or None
+    invitation = await face.network.invitations.invite(
+        InviteRequest(minutes, name, circle=circle, reader=form_field(fields, "role") == "reader")
     )
-    return go_to(f"/invitations/{made.number}")
+    return redirect_to(f"/invitations/{invitation.number}")
 
 
-async def _find(request: web.Request) -> tuple[Invitation, InvitationMessage]:
+async def _find_invitation(request: web.Request) -> tuple[Invitation, InvitationMessage]:
     services, number = request.app[FACE].services, int(request.match_info["number"])
-    known = (await services.network.invitations.list_invitations()).invitations
-    found = next((one for one in known if one.number == number), None)
-    if found is None:
+    invitations = (await services.network.invitations.list_invitations()).invitations
+    invitation = next((candidate for candidate in invitations if candidate.number == number), None)
+    if invitation is None:
         raise web.HTTPNotFound
     inviter = (await services.library.identity.identity()).name
-    return found, write_message(found, inviter=inviter, until=moment(found.expires))
+    return invitation, write_message(invitation, inviter=inviter, until=format_date_time(invitation.expires))
 
 
-async def _show(request: web.Request) -> web.StreamResponse:
-    found, message = await _find(request)
+async def _show_invitation(request: web.Request) -> web.StreamResponse:
+    invitation, message = await _find_invitation(request)
     mail = {"subject": message.subject, "body": message.text.replace("\n", "\r\n")}
     return request.app[FACE].render(
         request,
         "invitation.html",
-        invitation=found,
+        invitation=invitation,
         message=message,
         mailto="mailto:?" + urlencode(mail, quote_via=quote),
-        code=qr_code(found.invitation),
+        code=qr_code(invitation.invitation),
     )
 
 
-async def _download(request: web.Request) -> web.StreamResponse:
-    await request.app[FACE].form(request)
-    found, message = await _find(request)
-    if found.kind == "device":
+async def _download_invitation(request: web.Request) -> web.StreamResponse:
+    await request.app[FACE].read_form(request)
+    invitation, message = await _find_invitation(request)
+    if invitation.kind == "device":
         raise web.HTTPNotFound
     disposition = f"attachment; filename*=UTF-8''{quote(message.file_name)}"
     return web.Response(body=message.text.encode(), headers={"Content-Disposition": disposition})
 
 
-async def _remove(request: web.Request) -> web.StreamResponse:
+async def _remove_invitation(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.form(request)
-    gone = await face.network.invitations.remove(int(request.match_info["number"]))
-    if gone.circle in face.library.collections.circle_names():
-        return go_to("/circle/people?" + urlencode({"name": gone.circle}))
-    return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
+    await face.read_form(request)
+    removed = await face.network.invitations.remove(int(request.match_info["number"]))
+    if removed.circle in face.library.collections.circle_names():
+        return redirect_to("/circle/people?" + urlencode({"name": removed.circle}))
+    return redirect_to({"device": "/devices", "circle": "/circles"}.get(removed.kind, "/people"))
 
 
 async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     """Accept an invitation, or find somebody by the address that they gave."""
     face = request.app[FACE]
-    given = field(fields, "address").strip()
-    if has_mailbox(given):
-        return await mailbox_form(request, {"link": given})
-    if _is_invitation(given):
+    address = form_field(fields, "address").strip()
+    if has_mailbox(address):
+        return await mailbox_form(request, {"link": address})
+    if _is_invitation(address):
         try:
-            joining = await face.network.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
+            joining = await face.network.joins.join(
+                JoinRequest(address, yes=form_field(fields, "sure") == "yes")
+            )
         except DomainError as error:
-            return ask_or_raise(request, error, fields.items(), back="/circles")
+            return confirm_or_raise(request, error, fields.items(), back="/circles")
         if joining.circle is not None:
-            return go_to("/circle?" + urlencode({"name": joining.circle.name}))
-        return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
+            return redirect_to("/circle?" + urlencode({"name": joining.circle.name}))
+        return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
     async with asyncio.timeout(_DIAL_SECONDS):
-        peer = await face.network.directory.connect(ConnectRequest(given))
-    return go_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
+        peer = await face.network.directory.connect(ConnectRequest(address))
+    return redirect_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
 
 
-async def _give_up(request: web.Request) -> web.StreamResponse:
+async def _give_up_join(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.form(request)
+    await face.read_form(request)
     joining = await face.network.joins.give_up(int(request.match_info["number"]))
-    return go_to("/circles" if joining.kind == "circle" else "/people#invite")
+    return redirect_to("/circles" if joining.kind == "circle" else "/people#invite")
 
 
 def _is_invitation(text: str) -> bool:
@@ -153,4 +162,4 @@ def qr_code(text: str) -> Markup:
     import segno
 
     code = segno.make(text, error="l", micro=False)
-    return Markup(code.svg_inline(scale=_MODULE_PIXELS, light="#fff"))  # noqa: S704 - our own drawing
+    return Markup(code.svg_inline(scale=_QR_MODULE_PIXELS, light="#fff"))  # noqa: S704 - our own drawing

@@ -13,15 +13,15 @@ from pkn_protocol.control.mailboxes import GuestDecision, MailboxPlace, MailboxR
 from pkn_protocol.invitations.invitation import BadInvitation
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.face import FACE, form_field, redirect_to
 
-_TYPED = ("name", "link", "restores", "place", "user", "hint")
+_REPEATED_FIELDS = ("name", "link", "restores", "place", "user", "hint")
 """The fields that a refused form shows again. The password is not among them."""
-_LOGIN = re.compile(r"://[^/]*:.*@")
+_URL_CREDENTIALS = re.compile(r"://[^/]*:.*@")
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/circle/mailbox", _show), web.post("/circle/mailbox", _act)]
+    return [web.get("/circle/mailbox", _show_mailbox), web.post("/circle/mailbox", _handle_action)]
 
 
 def has_mailbox(link: str) -> bool:
@@ -32,53 +32,66 @@ def has_mailbox(link: str) -> bool:
 
 
 async def mailbox_form(
-    request: web.Request, given: Mapping[str, str], trouble: DomainError | None = None
+    request: web.Request, values: Mapping[str, str], failure: DomainError | None = None
 ) -> web.StreamResponse:
-    face, typed = request.app[FACE], {name: given.get(name, "") for name in _TYPED}
-    typed["place"] = _LOGIN.sub("://", typed["place"])
+    face, form_values = request.app[FACE], {name: values.get(name, "") for name in _REPEATED_FIELDS}
+    form_values["place"] = _URL_CREDENTIALS.sub("://", form_values["place"])
     mailbox = circle = None
-    if not (typed["link"] or typed["restores"]):
-        mailbox = await face.services.mailboxes.mailbox(typed["name"])
-        circle = next((one for one in await face.circles() if one.name == mailbox.circle), None)
+    if not (form_values["link"] or form_values["restores"]):
+        mailbox = await face.services.mailboxes.mailbox(form_values["name"])
+        circle = next(
+            (candidate for candidate in await face.joined_circles() if candidate.name == mailbox.circle), None
+        )
     return face.render(
         request,
         "mailbox/form.html",
-        status=422 if trouble else 200,
-        typed=typed,
-        trouble=trouble,
+        status=422 if failure else 200,
+        typed=form_values,
+        trouble=failure,
         mailbox=mailbox,
         is_admin=bool(circle and circle.admin),
     )
 
 
-async def _show(request: web.Request) -> web.StreamResponse:
+async def _show_mailbox(request: web.Request) -> web.StreamResponse:
     name = request.query.get("name")
     return await mailbox_form(request, {"name": name} if name else {"restores": "yes"})
 
 
-async def _act(request: web.Request) -> web.StreamResponse:
+async def _handle_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, desk = await face.form(request), face.services.mailboxes
-    typed, act = {name: field(fields, name).strip() for name in _TYPED}, field(fields, "act")
-    place = MailboxPlace(typed["place"], typed["user"], field(fields, "password"))
-    is_sure = field(fields, "sure") == "yes"
+    fields, mailboxes = await face.read_form(request), face.services.mailboxes
+    form_values, action = (
+        {name: form_field(fields, name).strip() for name in _REPEATED_FIELDS},
+        form_field(fields, "act"),
+    )
+    place = MailboxPlace(form_values["place"], form_values["user"], form_field(fields, "password"))
+    is_confirmed = form_field(fields, "sure") == "yes"
     try:
-        if typed["link"]:
-            return await _join(request, JoinRequest(typed["link"], None, is_sure, None if act else place))
-        if act in ("off", "end"):
-            mailbox = await (desk.stop if act == "off" else desk.end)(typed["name"])
-        elif act in ("admit", "decline"):
-            mailbox = await desk.decide(typed["name"], GuestDecision(field(fields, "guest"), act == "admit"))
+        if form_values["link"]:
+            return await _join_by_mailbox(
+                request, JoinRequest(form_values["link"], None, is_confirmed, None if action else place)
+            )
+        if action in ("off", "end"):
+            mailbox = await (mailboxes.stop if action == "off" else mailboxes.end)(form_values["name"])
+        elif action in ("admit", "decline"):
+            mailbox = await mailboxes.decide_guest(
+                form_values["name"], GuestDecision(form_field(fields, "guest"), action == "admit")
+            )
         else:
-            mailbox = await desk.use(typed["name"], MailboxRequest(place, typed["hint"] or None, is_sure))
+            mailbox = await mailboxes.use(
+                form_values["name"], MailboxRequest(place, form_values["hint"] or None, is_confirmed)
+            )
     except DomainError as error:
-        return await mailbox_form(request, typed, error)
+        return await mailbox_form(request, form_values, error)
     if not (mailbox.address or mailbox.circle in face.library.collections.circle_names()):
-        return go_to("/circles")
-    view = "/circle" if typed["restores"] and not mailbox.waits_until else "/circle/mailbox"
-    return go_to(f"{view}?{urlencode({'name': mailbox.circle})}")
+        return redirect_to("/circles")
+    view = "/circle" if form_values["restores"] and not mailbox.waits_until else "/circle/mailbox"
+    return redirect_to(f"{view}?{urlencode({'name': mailbox.circle})}")
 
 
-async def _join(request: web.Request, wanted: JoinRequest) -> web.StreamResponse:
-    joining = await request.app[FACE].services.mailboxes.join(wanted)
-    return go_to("/circle?" + urlencode({"name": joining.circle.name}) if joining.circle else "/circles")
+async def _join_by_mailbox(request: web.Request, join_request: JoinRequest) -> web.StreamResponse:
+    joining = await request.app[FACE].services.mailboxes.join(join_request)
+    return redirect_to(
+        "/circle?" + urlencode({"name": joining.circle.name}) if joining.circle else "/circles"
+    )

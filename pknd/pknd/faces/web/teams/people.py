@@ -13,87 +13,106 @@ from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import Speaker
-from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
 from pknd.faces.web.teams.collections import folder_context
-from pknd.faces.web.teams.recent_changes import recent_lines
+from pknd.faces.web.teams.recent_changes import recent_change_lines
 
 _MAX_STRANGERS = 20
-_KNOWN_TAGS, _RECENT = 5, 6
-_NEWEST, _FRIENDS = 6, 12
+_MAX_TOP_TAGS, _MAX_RECENT_CHANGES = 5, 6
+_MAX_NEWEST_ITEMS, _MAX_RECENT_FRIENDS = 6, 12
 
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/people", _everybody),
-        web.get("/people/{person}", _one),
-        web.get("/people/{person}/meet", _meet),
-        web.post("/people/{person}/trust", _trust),
-        web.post("/people/{person}/{act:untrust|block|unblock|vouch|unvouch}", _act),
+        web.get("/people", _show_people),
+        web.get("/people/{person}", _show_person),
+        web.get("/people/{person}/meet", _compare_fingerprints),
+        web.post("/people/{person}/trust", _trust_person),
+        web.post("/people/{person}/{act:untrust|block|unblock|vouch|unvouch}", _handle_action),
     ]
 
 
-async def _everybody(request: web.Request) -> web.StreamResponse:
+async def _show_people(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, made, waiting = await asyncio.gather(
-        face.near(), face.network.invitations.list_invitations(), face.network.joins.list_joins()
+    known_people, invitation_list, join_list = await asyncio.gather(
+        face.known_people_with_counts(),
+        face.network.invitations.list_invitations(),
+        face.network.joins.list_joins(),
     )
     invitations = [
-        one for one in made.invitations if one.state is InvitationState.OPEN and one.kind == "person"
+        invitation
+        for invitation in invitation_list.invitations
+        if invitation.state is InvitationState.OPEN and invitation.kind == "person"
     ]
-    known = [
-        one for one in near.people if one.distance is not None or one.circles or one.trust is Trust.BLOCKED
+    acquaintances = [
+        person
+        for person in known_people.people
+        if person.distance is not None or person.circles or person.trust is Trust.BLOCKED
     ]
-    strangers = [one for one in near.people if one not in known and (one.items or one.online)]
-    strangers.sort(key=lambda one: (not (one.former_circles or one.met_in), not one.online, -one.items))
-    shown = [*known, *strangers[:_MAX_STRANGERS]]
-    tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
-    people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]
-    left = max(len(strangers) - _MAX_STRANGERS, 0)
-    friends = [one for one in known if one.trust is Trust.TRUSTED and one.items]
-    friends = sorted(friends, key=lambda one: -(one.last_seen or 0))[:_FRIENDS]
+    strangers = [
+        person
+        for person in known_people.people
+        if person not in acquaintances and (person.items or person.online)
+    ]
+    strangers.sort(
+        key=lambda person: (not (person.former_circles or person.met_in), not person.online, -person.items)
+    )
+    shown_people = [*acquaintances, *strangers[:_MAX_STRANGERS]]
+    tags = await asyncio.gather(*(_top_tags(face, person) for person in shown_people))
+    people = [
+        (person, _as_speaker(known_people, person), subjects)
+        for person, subjects in zip(shown_people, tags, strict=True)
+    ]
+    omitted_count = max(len(strangers) - _MAX_STRANGERS, 0)
+    friends = [person for person in acquaintances if person.trust is Trust.TRUSTED and person.items]
+    friends = sorted(friends, key=lambda friend: -(friend.last_seen or 0))[:_MAX_RECENT_FRIENDS]
     return face.render(
         request,
         "people.html",
-        near=near,
-        newest=await _newest(face, friends),
+        near=known_people,
+        newest=await _newest_friend_notes(face, friends),
         people=people,
-        left=left,
+        left=omitted_count,
         invitations=invitations,
-        waiting=waiting.joins,
+        waiting=join_list.joins,
     )
 
 
-async def _one(request: web.Request) -> web.StreamResponse:
+async def _show_person(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
-    near = await face.near()
+    known_people = await face.known_people_with_counts()
     subjects, folder = await asyncio.gather(
-        _subjects(face, person),
-        folder_context(face, TreeRequest(author=person.id), near),
+        _top_tags(face, person),
+        folder_context(face, TreeRequest(author=person.id), known_people),
     )
-    recent = await recent_lines(face, TreeRequest(author=person.id), limit=_RECENT)
-    vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
-    pair = next((team for team, other in face.pairs().items() if other == person.id), None)
-    shared = ListFilter(audience=pair, limit=_NEWEST, attachments=False)
+    recent = await recent_change_lines(face, TreeRequest(author=person.id), limit=_MAX_RECENT_CHANGES)
+    vouchers = [
+        known_people.display_name(voucher)
+        for voucher_id in person.vouched_by
+        if (voucher := known_people[voucher_id]) is not None
+    ]
+    pair_team = next((team for team, other in face.teams_of_two().items() if other == person.id), None)
+    shared_filter = ListFilter(audience=pair_team, limit=_MAX_NEWEST_ITEMS, attachments=False)
     return face.render(
         request,
         "person.html",
-        pair=pair,
-        shared=(await face.library.items.list_items(shared)).items if pair else (),
+        pair=pair_team,
+        shared=(await face.library.items.list_items(shared_filter)).items if pair_team else (),
         is_contact=face.is_contact(person.id),
         person=person,
-        by=_placed(near, person),
-        called=near.called(person),
+        by=_as_speaker(known_people, person),
+        called=known_people.display_name(person),
         subjects=subjects,
-        near=near,
+        near=known_people,
         vouchers=vouchers,
         recent=recent,
-        in_teams=await _in_teams(face, person),
+        in_teams=await _newest_team_pages(face, person),
         **folder,
     )
 
 
-async def _meet(request: web.Request) -> web.StreamResponse:
+async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
     """Six words to read to each other, and what trust would let the person read."""
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
@@ -104,28 +123,28 @@ async def _meet(request: web.Request) -> web.StreamResponse:
         request,
         "meet.html",
         person=person,
-        called=Near.called(person),
+        called=KnownPeople.display_name(person),
         theirs=person.fingerprint.split(),
         mine=me.fingerprint.split(),
         readable=readable,
     )
 
 
-async def _trust(request: web.Request) -> web.StreamResponse:
+async def _trust_person(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields = await face.form(request)
+    fields = await face.read_form(request)
     ref = request.match_info["person"]
     person = await face.social.people.person(ref)
-    if person.trust is not Trust.TRUSTED and field(fields, "same") != "yes":
+    if person.trust is not Trust.TRUSTED and form_field(fields, "same") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "Compare the six words first.")
-    name = " ".join(field(fields, "name").split()) or None
+    name = " ".join(form_field(fields, "name").split()) or None
     await face.social.people.trust(ref, petname=name)
-    return go_to(f"/people/{ref}")
+    return redirect_to(f"/people/{ref}")
 
 
-async def _act(request: web.Request) -> web.StreamResponse:
+async def _handle_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.form(request)
+    await face.read_form(request)
     people, ref = face.social.people, request.match_info["person"]
     match request.match_info["act"]:
         case "untrust":
@@ -134,37 +153,44 @@ async def _act(request: web.Request) -> web.StreamResponse:
             await people.block(ref)
         case "unblock":
             await people.unblock(ref)
-        case act:
-            await people.vouch(ref, withdraw=act == "unvouch")
-    return go_to(f"/people/{ref}")
+        case action:
+            await people.vouch(ref, withdraw=action == "unvouch")
+    return redirect_to(f"/people/{ref}")
 
 
-async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
+async def _newest_friend_notes(face: Face, friends: list[Person]) -> list[ItemSummary]:
     """List the friends' latest notes outside of teams."""
-    teams, found = face.library.collections.circle_names(), list[ItemSummary]()
+    teams, items = face.library.collections.circle_names(), list[ItemSummary]()
     for audience in ("trusted", "public") if teams else (None,):
-        for one in friends:
-            wanted = ListFilter(author=one.id, audience=audience, limit=_NEWEST, attachments=False)
-            found += (await face.library.items.list_items(wanted)).items
-    return sorted(found, key=lambda one: -one.time)[:_NEWEST]
+        for friend in friends:
+            list_filter = ListFilter(
+                author=friend.id, audience=audience, limit=_MAX_NEWEST_ITEMS, attachments=False
+            )
+            items += (await face.library.items.list_items(list_filter)).items
+    return sorted(items, key=lambda item: -item.time)[:_MAX_NEWEST_ITEMS]
 
 
-async def _in_teams(face: Face, person: Person) -> list[ItemSummary]:
+async def _newest_team_pages(face: Face, person: Person) -> list[ItemSummary]:
     """List a colleague's latest pages in the user's teams."""
-    found: list[ItemSummary] = []
-    teams = set(face.library.collections.circle_names()) - face.pairs().keys()
+    items: list[ItemSummary] = []
+    teams = set(face.library.collections.circle_names()) - face.teams_of_two().keys()
     for team in teams if person.circles or person.former_circles else ():
-        wanted = ListFilter(author=person.id, audience=team, limit=_NEWEST, attachments=False)
-        found += (await face.library.items.list_items(wanted)).items
-    return sorted(found, key=lambda one: -one.time)[:_NEWEST]
+        list_filter = ListFilter(author=person.id, audience=team, limit=_MAX_NEWEST_ITEMS, attachments=False)
+        items += (await face.library.items.list_items(list_filter)).items
+    return sorted(items, key=lambda item: -item.time)[:_MAX_NEWEST_ITEMS]
 
 
-def _placed(near: Near, person: Person) -> Speaker:
-    return near.placed(person, near.via(person.id) if person.distance not in (None, 0, 1) else None)
+def _as_speaker(known_people: KnownPeople, person: Person) -> Speaker:
+    return known_people.person_speaker(
+        person, known_people.voucher_name(person.id) if person.distance not in (None, 0, 1) else None
+    )
 
 
-async def _subjects(face: Face, person: Person) -> list[str]:
+async def _top_tags(face: Face, person: Person) -> list[str]:
     """What somebody writes about, by the tags they use most."""
     if not person.items:
         return []
-    return [one.tag for one in (await face.library.items.tags(author=person.id, limit=_KNOWN_TAGS)).tags]
+    return [
+        tag_count.tag
+        for tag_count in (await face.library.items.tags(author=person.id, limit=_MAX_TOP_TAGS)).tags
+    ]

@@ -9,11 +9,11 @@ from pkn_protocol.control.collections import TreeRequest
 from pknd.faces.web.face import Face
 from pknd.library.reading.recent_changes import EDITED, MOVED, Change
 
-_BUNDLED = 4
+_MIN_BUNDLED_PAGES = 4
 """So many pages that one person added, moved or deleted are likely one act, such as a folder's move."""
 
 
-class Line(NamedTuple):
+class ChangeLine(NamedTuple):
     """`place` has the titles of the folder, and `pages` counts the changes that the line stands for."""
 
     change: Change
@@ -21,31 +21,42 @@ class Line(NamedTuple):
     place: str
 
 
-class Lines(NamedTuple):
-    lines: list[Line]
+class ChangeLines(NamedTuple):
+    lines: list[ChangeLine]
     has_more: bool
 
 
-async def recent_lines(
-    face: Face, wanted: TreeRequest, *, limit: int, skip: int = 0, since: int | None = None
-) -> Lines:
+async def recent_change_lines(
+    face: Face, tree_request: TreeRequest, *, limit: int, skip: int = 0, since: int | None = None
+) -> ChangeLines:
     collections = face.library.collections
-    changes = await collections.recent_changes(wanted, since=since, skip=skip, limit=limit)
+    changes = await collections.recent_changes(tree_request, since=since, skip=skip, limit=limit)
     groups: dict[object, list[Change]] = {}
-    for one in changes.entries:
-        is_alone = since is None or one.action == EDITED or one.batch_size
-        act = one.action, one.people, one.audience, one.action == MOVED and one.folder.split("/")[1]
-        groups.setdefault(one.id if is_alone else act, []).append(one)
-    shown: list[tuple[Change, int]] = []
+    for change in changes.entries:
+        is_alone = since is None or change.action == EDITED or change.batch_size
+        group_key = (
+            change.action,
+            change.people,
+            change.audience,
+            change.action == MOVED and change.folder.split("/")[1],
+        )
+        groups.setdefault(change.id if is_alone else group_key, []).append(change)
+    bundles: list[tuple[Change, int]] = []
     for group in groups.values():
-        if len(group) < _BUNDLED:
-            shown += ((one, 1) for one in group)
+        if len(group) < _MIN_BUNDLED_PAGES:
+            bundles += ((change, 1) for change in group)
         else:
-            folder = posixpath.commonpath([one.folder for one in group])
-            shown.append((group[0]._replace(folder=folder), len(group)))
+            folder = posixpath.commonpath([change.folder for change in group])
+            bundles.append((group[0]._replace(folder=folder), len(group)))
     times = [change.time for change in changes.entries]
-    shown.sort(key=lambda pair: times.index(pair[0].time))
-    places = await collections.folder_labels({(one.audience, one.folder) for one, _ in shown})
-    return Lines(
-        [Line(one, pages, places[one.audience, one.folder]) for one, pages in shown], changes.has_more
+    bundles.sort(key=lambda pair: times.index(pair[0].time))
+    folder_labels = await collections.folder_labels(
+        {(change.audience, change.folder) for change, _ in bundles}
+    )
+    return ChangeLines(
+        [
+            ChangeLine(change, pages, folder_labels[change.audience, change.folder])
+            for change, pages in bundles
+        ],
+        changes.has_more,
     )

@@ -8,21 +8,21 @@ from aiohttp.typedefs import Handler, Middleware
 from pknd.finding.copies.service import Copies
 
 
-def opening_results(copies: Copies) -> Middleware:
+def remote_results_middleware(copies: Copies) -> Middleware:
     @web.middleware
-    async def opening(request: web.Request, handler: Handler) -> web.StreamResponse:
-        named = request.match_info
-        route = named.route.resource.canonical.removeprefix("/v1") if named.route.resource else ""
+    async def store_named_result(request: web.Request, handler: Handler) -> web.StreamResponse:
+        match_info = request.match_info
+        route = match_info.route.resource.canonical.removeprefix("/v1") if match_info.route.resource else ""
         if route.startswith("/items/{"):
             is_read = request.method == "GET" and route.count("/") == 2
             await copies.open_item(
-                next(iter(named.values())),
+                next(iter(match_info.values())),
                 is_read=is_read,
                 is_download=route.endswith("/payload"),
                 is_local=request.query.get("fetch") in ("0", "false"),
             )
         elif route.startswith("/people/{"):
-            await copies.store_author_name(next(iter(named.values())))
+            await copies.store_author_name(next(iter(match_info.values())))
         return await handler(request)
 
-    return opening
+    return store_named_result

@@ -15,10 +15,10 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import merge_texts
 from pknd.base.errors import DomainError
-from pknd.faces.control.replies import explained
-from pknd.faces.web.common.signs import hue
-from pknd.faces.web.editors.editor import Sheet
-from pknd.faces.web.face import FACE, field
+from pknd.faces.control.replies import explain_error
+from pknd.faces.web.common.icons import hue
+from pknd.faces.web.editors.editor import EditorForm
+from pknd.faces.web.face import FACE, form_field
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.library.contents.hidden_comments import copy_hidden_comments
 from pknd.library.live.tab import Tab
@@ -34,16 +34,16 @@ _FETCH_SECONDS = 10.0
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/pulse", _pulse),
-        web.get("/items/{item}/writers", _writers),
-        web.get("/items/{item}/live", _attend),
-        web.post("/items/{item}/live/merge", _merge),
-        web.post("/items/{item}/live/shared", _shared),
-        web.post("/items/{item}/live/files", _share_file),
+        web.get("/pulse", _answer_heartbeats),
+        web.get("/items/{item}/writers", _stream_writers),
+        web.get("/items/{item}/live", _join_shared_draft),
+        web.post("/items/{item}/live/merge", _merge_with_shared),
+        web.post("/items/{item}/live/shared", _strip_hidden_comments),
+        web.post("/items/{item}/live/files", _publish_file_early),
     ]
 
 
-async def _opened(request: web.Request, heartbeat: float | None = None) -> web.WebSocketResponse:
+async def _open_websocket(request: web.Request, heartbeat: float | None = None) -> web.WebSocketResponse:
     # The guard has checked the origin, if there is one. Browsers always name it for a WebSocket.
     if "Origin" not in request.headers:
         raise DomainError(ErrorCode.BAD_REQUEST, "this address is for the editor")
@@ -52,7 +52,7 @@ async def _opened(request: web.Request, heartbeat: float | None = None) -> web.W
     return socket
 
 
-async def _message(socket: web.WebSocketResponse) -> dict[str, Any]:
+async def _receive_message(socket: web.WebSocketResponse) -> dict[str, Any]:
     """Wait for a message. Anything but a JSON object ends the connection."""
     received = await socket.receive()
     with suppress(ValueError, RecursionError):
@@ -61,8 +61,8 @@ async def _message(socket: web.WebSocketResponse) -> dict[str, Any]:
     raise ConnectionResetError("the browser went away")
 
 
-async def _until_one_ends(*works: Coroutine[Any, Any, object]) -> None:
-    tasks = [asyncio.ensure_future(work) for work in works]
+async def _run_until_first_ends(*coroutines: Coroutine[Any, Any, object]) -> None:
+    tasks = [asyncio.ensure_future(coroutine) for coroutine in coroutines]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         done.pop().result()
@@ -72,70 +72,72 @@ async def _until_one_ends(*works: Coroutine[Any, Any, object]) -> None:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _pulse(request: web.Request) -> web.StreamResponse:
+async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
     """Answer each beat of a tab with a count of the changes that editors mind."""
-    changes, socket = request.app[FACE].changes, await _opened(request)
+    changes, socket = request.app[FACE].changes, await _open_websocket(request)
     with suppress(ConnectionError):
         while True:
             await socket.send_json(changes.count(Topic.STATES, Topic.REMOVALS, Topic.DRAFTS))
-            await _message(socket)
+            await _receive_message(socket)
     return socket
 
 
-async def _writers(request: web.Request) -> web.StreamResponse:
+async def _stream_writers(request: web.Request) -> web.StreamResponse:
     """Name the people who edit an item: at once, and then at each change."""
     face = request.app[FACE]
-    changed = face.changes.wakeup(Topic.WRITING)
+    wakeup = face.changes.wakeup(Topic.WRITING)
     item = request.match_info["item"]
     try:
         face.library.live.current_writers(item)
     except ValueError:
         raise web.HTTPNotFound from None
-    socket = await _opened(request)
+    socket = await _open_websocket(request)
 
-    async def tell() -> None:
-        sent = None
+    async def send_writers() -> None:
+        sent_writers = None
         while True:
-            if (writers := face.library.live.current_writers(item)) != sent:
-                await socket.send_json([{"name": w.name, "own": w.own, "hue": hue(w.id)} for w in writers])
-                sent = writers
-            await changed.wait()
+            if (writers := face.library.live.current_writers(item)) != sent_writers:
+                await socket.send_json(
+                    [{"name": writer.name, "own": writer.own, "hue": hue(writer.id)} for writer in writers]
+                )
+                sent_writers = writers
+            await wakeup.wait()
 
     with suppress(ConnectionError):
-        await _until_one_ends(tell(), _message(socket))
+        await _run_until_first_ends(send_writers(), _receive_message(socket))
     return socket
 
 
-async def _attend(request: web.Request) -> web.StreamResponse:
+async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
     """Pass a tab's offers and cursor to the shared draft, and its events back."""
-    face, socket = request.app[FACE], await _opened(request, _HEARTBEAT_SECONDS)
+    face, socket = request.app[FACE], await _open_websocket(request, _HEARTBEAT_SECONDS)
     with suppress(ConnectionError, TimeoutError):
         try:
-            hello = await asyncio.wait_for(_message(socket), _HELLO_SECONDS)
+            hello = await asyncio.wait_for(_receive_message(socket), _HELLO_SECONDS)
             face.check_token(request, hello.get("token"))
-            name, resumes = str(hello.get("tab")), hello.get("resumes") is True
+            tab_name, resumes = str(hello.get("tab")), hello.get("resumes") is True
             async with face.library.live.open_tab(
-                request.match_info["item"], name, is_reconnecting=resumes
+                request.match_info["item"], tab_name, is_reconnecting=resumes
             ) as tab:
-                await _until_one_ends(_tell(socket, tab), _listen(socket, tab))
+                await _run_until_first_ends(_forward_events(socket, tab), _forward_messages(socket, tab))
         except DomainError as error:
             await socket.send_json({"type": "ended", "reason": "refused", "message": error.message})
     return socket
 
 
-async def _tell(socket: web.WebSocketResponse, tab: Tab) -> None:
+async def _forward_events(socket: web.WebSocketResponse, tab: Tab) -> None:
     async for event in tab.events():
-        coloured = {
-            name: [one | {"hue": hue(one["id"])} for one in event[name]]
+        with_hues = {
+            name: [person | {"hue": hue(person["id"])} for person in event[name]]
             for name in ("people", "cursors")
             if name in event
         }
-        await socket.send_json(event | coloured)
+        await socket.send_json(event | with_hues)
 
 
-async def _listen(socket: web.WebSocketResponse, tab: Tab) -> None:
+async def _forward_messages(socket: web.WebSocketResponse, tab: Tab) -> None:
     while True:
-        match await _message(socket):
+        match await _receive_message(socket):
             case {"type": "offer", "head": str(head), "batches": list(batches)}:
                 tab.submit_edits(head, batches)
             case {"type": "point", "cursor": str(cursor)}:
@@ -150,52 +152,57 @@ async def _listen(socket: web.WebSocketResponse, tab: Tab) -> None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "this editor is too old", "open the page again")
 
 
-async def _shared(request: web.Request) -> web.StreamResponse:
+async def _strip_hidden_comments(request: web.Request) -> web.StreamResponse:
     """Answer with the part of a text that others may see."""
-    text = field(await request.app[FACE].form(request), "text")
+    text = form_field(await request.app[FACE].read_form(request), "text")
     return web.json_response({"text": await asyncio.to_thread(without_comments, text)})
 
 
-async def _merge(request: web.Request) -> web.StreamResponse:
+async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
     """Merge a text that was written apart with the shared one."""
     face = request.app[FACE]
-    fields = await face.form(request)
-    since: str | None = field(fields, "since")
+    fields = await face.read_form(request)
+    base_text: str | None = form_field(fields, "since")
     if "since" not in fields:
         try:
-            versions = field(fields, "base").split()
-            since = (await face.library.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
+            versions = form_field(fields, "base").split()
+            base_text = (await face.library.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
         except (DomainError, ValueError):
-            since = None
-    text = await asyncio.to_thread(_merged, since, field(fields, "mine"), field(fields, "theirs"))
+            base_text = None
+    text = await asyncio.to_thread(
+        _three_way_merge, base_text, form_field(fields, "mine"), form_field(fields, "theirs")
+    )
     return web.json_response({"text": text})
 
 
-def _merged(since: str | None, mine: str, theirs: str) -> str:
-    """The hidden comments of `mine` stay. Without `since`, each difference becomes a choice of wordings."""
-    base = None if since is None else without_comments(since).replace("\r\n", "\n")
-    own = without_comments(mine)
+def _three_way_merge(base_text: str | None, mine: str, theirs: str) -> str:
+    """The hidden comments of `mine` stay.
+
+    Without `base_text`, each difference becomes a choice of wordings.
+    """
+    base = None if base_text is None else without_comments(base_text).replace("\r\n", "\n")
+    visible_mine = without_comments(mine)
     try:
-        text = theirs if own == base else merge_texts(base, theirs, own, ("", "")).text
+        text = theirs if visible_mine == base else merge_texts(base, theirs, visible_mine, ("", "")).text
     except TooDifferent:
-        text = f"{theirs.rstrip()}\n\n{own}"
+        text = f"{theirs.rstrip()}\n\n{visible_mine}"
     return copy_hidden_comments(mine, text, MARKDOWN)
 
 
-async def _share_file(request: web.Request) -> web.StreamResponse:
+async def _publish_file_early(request: web.Request) -> web.StreamResponse:
     """Publish an attachment before its page, so that the other writers see it."""
     face = request.app[FACE]
-    sheet = Sheet(face, await face.form(request))
+    form = EditorForm(face, await face.read_form(request))
     try:
         item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
         if not await face.library.live.can_edit_live(item.item):
             raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
-        await sheet.receive_files()
-        await sheet.attach(item)
-        for file in sheet.items.values():
-            await face.library.drafts.record_early_file(parse_cid(file), parse_cid(item.item))
-        await sheet.publish_files()
+        await form.receive_files()
+        await form.attach_files(item)
+        for file_item in form.item_by_file_name.values():
+            await face.library.drafts.record_early_file(parse_cid(file_item), parse_cid(item.item))
+        await form.publish_files()
     except (DomainError, OSError) as error:
-        await asyncio.to_thread(face.pending.remove, sheet.files)
-        return web.json_response({"message": explained(error, request).message})
-    return web.json_response({"item": next(iter(sheet.items.values()), None)})
+        await asyncio.to_thread(face.pending_files.remove, form.files)
+        return web.json_response({"message": explain_error(error, request).message})
+    return web.json_response({"item": next(iter(form.item_by_file_name.values()), None)})

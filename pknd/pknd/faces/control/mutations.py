@@ -7,23 +7,23 @@ import asyncio
 from aiohttp import web
 
 from pknd.base.tasks import Tasks
-from pknd.faces.control.replies import CLOSE_SECONDS, Handler
+from pknd.faces.control.replies import SHUTDOWN_SECONDS, Handler
 
 
-class Acts:
+class Mutations:
     """The changing requests under way. A client that goes away ends its reading requests, but not these."""
 
     def __init__(self) -> None:
         self._tasks = Tasks(failed=None)
 
-    def whole(self, handler: Handler) -> Handler:
+    def shield(self, handler: Handler) -> Handler:
         """The handler as one that a client's going away does not stop halfway."""
 
-        async def run(request: web.Request) -> web.StreamResponse:
+        async def run_shielded(request: web.Request) -> web.StreamResponse:
             return await asyncio.shield(self._tasks.begin(handler(request)))
 
-        return run
+        return run_shielded
 
     async def close(self) -> None:
         """Wait for the acts under way; cancel what takes too long."""
-        await self._tasks.stop(grace=CLOSE_SECONDS, patience=CLOSE_SECONDS)
+        await self._tasks.stop(grace=SHUTDOWN_SECONDS, patience=SHUTDOWN_SECONDS)

@@ -11,54 +11,56 @@ from markupsafe import Markup
 
 from pkn_protocol.control.query import Mark
 
-_HUES = 6
-_ICONS = {"question": "question", "file": "file", "bookmark": "bookmark"}
+_HUE_COUNT = 6
+_ICON_BY_KIND = {"question": "question", "file": "file", "bookmark": "bookmark"}
 
 
 @lru_cache(maxsize=256)
 def icon(name: str, label: str = "", classes: str = "") -> Markup:
     """Show a symbol of templates/icons.html. Screen readers pass over one without a label."""
-    meaning = Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
+    aria_attributes = (
+        Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
+    )
     classes = f"icon {classes}".strip()
-    return Markup('<svg class="{}" {}><use href="#i-{}"/></svg>').format(classes, meaning, name)
+    return Markup('<svg class="{}" {}><use href="#i-{}"/></svg>').format(classes, aria_attributes, name)
 
 
 def kind_icon(kind: str) -> Markup:
-    return icon(_ICONS.get(kind, "page"))
+    return icon(_ICON_BY_KIND.get(kind, "page"))
 
 
 def hue(key: str) -> str:
     """Choose a colour by a key, so that it is the same on every machine."""
-    return f"hue-{crc32(key.encode(errors='replace')) % _HUES + 1}"
+    return f"hue-{crc32(key.encode(errors='replace')) % _HUE_COUNT + 1}"
 
 
 @lru_cache(maxsize=256)
 def avatar(person: str, name: str, large: bool = False) -> Markup:
     letters = "".join(_first_letter(word) for word in name.split())[: 2 if large else 1].upper()
-    return _sign(f"avatar {'large ' * large}{hue(person)}", letters)
+    return _letter_badge(f"avatar {'large ' * large}{hue(person)}", letters)
 
 
 @lru_cache(maxsize=64)
 def tile(team: str) -> Markup:
     name = team.rpartition("/")[2]
-    return _sign(f"tile team {hue(name)}", _first_letter(name))
+    return _letter_badge(f"tile team {hue(name)}", _first_letter(name))
 
 
 def marked(passage: str, marks: Sequence[Mark]) -> Markup:
     """Highlight the words of a passage that were searched for."""
-    parts, at = [], 0
+    parts, position = [], 0
     for mark in marks:
-        if mark.start >= at:
+        if mark.start >= position:
             parts.append(
-                f"{escape(passage[at : mark.start])}<mark>{escape(passage[mark.start : mark.end])}</mark>"
+                f"{escape(passage[position : mark.start])}<mark>{escape(passage[mark.start : mark.end])}</mark>"
             )
-            at = mark.end
-    return Markup("".join(parts) + escape(passage[at:]))  # noqa: S704 - each part is escaped
+            position = mark.end
+    return Markup("".join(parts) + escape(passage[position:]))  # noqa: S704 - each part is escaped
 
 
 def _first_letter(word: str) -> str:
     return next(filter(str.isalnum, word), "")
 
 
-def _sign(classes: str, letters: str) -> Markup:
+def _letter_badge(classes: str, letters: str) -> Markup:
     return Markup('<span class="{}" data-letters="{}" aria-hidden="true"></span>').format(classes, letters)
