@@ -23,7 +23,7 @@ from bench.cpu import seconds_of, wait_for_rest
 from bench.daemons import ask, pid_of
 from bench.report import Figure, Skipped
 from pkn_protocol.control.status import STATUS
-from pknd.base.worker import ONE_THREAD
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT
 from pknd.formats.hub.download import ModelDownload
 from pknd.formats.recognition.speech import WHISPER_MODELS
 from tests.support.harness import Node, running
@@ -36,7 +36,7 @@ def run() -> Iterator[Figure]:
     inputs = Path(os.environ.get("PKN_BENCH_RECOGNITION") or "absent").resolve()
     if not inputs.is_dir():
         raise Skipped("PKN_BENCH_RECOGNITION names no folder")
-    os.environ.update(ONE_THREAD)
+    os.environ.update(ONE_THREAD_ENVIRONMENT)
     with TemporaryDirectory() as name:
         folder, scans = Path(name), sorted(inputs.glob("scans/*.pdf"))
         minutes, hour = (_joined(sorted(inputs.glob("speech/*")), folder, length) for length in (6, 60))

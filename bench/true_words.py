@@ -26,7 +26,7 @@ import pypdfium2  # type: ignore[import-untyped]
 from PIL import Image, ImageFilter
 
 from bench.report import Figure, Skipped
-from pknd.base.worker import ONE_THREAD
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.recognition import programs
 from pknd.formats.recognition.scans import Tesseract
@@ -62,7 +62,7 @@ def run() -> Iterator[Figure]:
     inputs = Path(os.environ.get("PKN_BENCH_RECOGNITION") or "absent").resolve()
     if not inputs.is_dir():
         raise Skipped("PKN_BENCH_RECOGNITION names no folder")
-    os.environ.update(ONE_THREAD)
+    os.environ.update(ONE_THREAD_ENVIRONMENT)
     # As for the bare engine. On a busy machine a page would outlast the idle reader, which then starts again.
     programs.NICENESS = 0
     sums, reader = defaultdict[str, Counter[tuple[str, str]]](Counter), MediaReader()

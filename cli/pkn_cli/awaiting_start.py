@@ -12,8 +12,8 @@ from pkn_cli.output.progress import StatusLine
 from pkn_client.errors import NotRunning
 from pkn_client.process import daemon_process
 from pkn_system import system
-from pkn_system.home import home_folder, usual_home
-from pkn_system.interface import Launch
+from pkn_system.home import default_home, home_folder
+from pkn_system.interface import ProcessLaunch
 
 WAIT_SECONDS = 10.0
 """Enough for a first start on a slow machine. The upgrade of a large home takes longer."""
@@ -39,10 +39,10 @@ def _has_process(home: Path) -> bool:
     """A daemon takes the home's lock only once Python has loaded it. Until then its arguments tell."""
     if daemon_process(home) is not None:
         return True
-    return any(_home_served(launch) == home for launch in system.launches_with("pknd"))
+    return any(_home_served(launch) == home for launch in system.find_launches("pknd"))
 
 
-def _home_served(launch: Launch) -> Path | None:
+def _home_served(launch: ProcessLaunch) -> Path | None:
     """Return the home of a process if that is a daemon."""
     options = _daemon_options(launch.arguments)
     if options is None:
@@ -58,7 +58,7 @@ def _home_served(launch: Launch) -> Path | None:
     is_same_user = all(
         launch.environment.get(name) == os.environ.get(name) for name in ("HOME", "XDG_DATA_HOME")
     )
-    return usual_home() if is_same_user else None
+    return default_home() if is_same_user else None
 
 
 def _daemon_options(arguments: Sequence[str]) -> Sequence[str] | None:

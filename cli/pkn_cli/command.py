@@ -97,8 +97,8 @@ _REFERENCES: dict[str, Callable[[click.Context, click.Parameter, Any], Any]] = {
 def _expanded(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
     """Expand `~` and wildcards in paths alone. click would do so in a comment or a query too."""
     if isinstance(typed, tuple):
-        return tuple(path for word in typed for path in system.typed_paths(word))
-    return found[0] if typed and len(found := system.typed_paths(typed)) == 1 else typed
+        return tuple(path for word in typed for path in system.expand_paths(word))
+    return found[0] if typed and len(found := system.expand_paths(typed)) == 1 else typed
 
 
 class PknCommand(click.Command):

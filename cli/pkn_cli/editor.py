@@ -41,7 +41,7 @@ class EditorFile:
         Raises:
             Failure: it did not start, ended with an error, or returned at once.
         """
-        editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.usual_editor()
+        editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
         began = time.monotonic()  # noqa: TID251 - the command has no Environment
         # An old date shows a save also where file times are coarse.
         earlier = self.path.stat().st_mtime - _COARSEST_SECONDS

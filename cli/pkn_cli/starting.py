@@ -17,11 +17,11 @@ from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.advised import shell_command, typed, unbroken
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.calls import call
-from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
+from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file, installed
 from pkn_client.process import daemon_process
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
-from pkn_system.home import SOCKET_LOOK_SECONDS, TRACE_NAME
+from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME
 
 # Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
 START_SECONDS = 60.0
@@ -195,7 +195,7 @@ class _Process:
 def _directly(home: Path, options: Sequence[str], words: str) -> Iterator[_Run]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
     with tempfile.TemporaryFile() as errors, _pipe_with(words) as given:
-        process = system.start_apart(
+        process = system.start_detached(
             [*daemon_command(home), *_for_argparse(options)],
             stdin=given,
             stdout=subprocess.DEVNULL,
@@ -228,7 +228,7 @@ class _Service:
 
 
 @contextmanager
-def _by_service(home: Path, service: Manager) -> Iterator[_Run]:
+def _by_service(home: Path, service: ServiceManager) -> Iterator[_Run]:
     with errors_file(home).open("ab+") as errors:
         run = _Service(errors)
         service.start()
@@ -288,8 +288,8 @@ def stop_daemon(app: App) -> Stopping | None:
 
 def _ask_to_stop(app: App) -> Stopping:
     """Give a daemon that has lost its socket file the time to make a new one."""
-    deadline = time.monotonic() + SOCKET_LOOK_SECONDS + 1  # noqa: TID251
-    while (app.home / TRACE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
+    deadline = time.monotonic() + SOCKET_CHECK_SECONDS + 1  # noqa: TID251
+    while (app.home / TRACE_FILE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
         with suppress(Starting):
             return app.client.call(SHUT_DOWN)
         time.sleep(_PAUSE_SECONDS)

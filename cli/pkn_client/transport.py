@@ -19,7 +19,7 @@ from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_H
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
 from pkn_system import system
-from pkn_system.home import TRACE_NAME, shows_unexpected_end
+from pkn_system.home import TRACE_FILE_NAME, shows_unexpected_end
 
 JsonObject = dict[str, Any]
 Parameters = Sequence[tuple[str, str]]
@@ -291,7 +291,7 @@ class _Connection:
         except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
             if daemon_process(self._home) is not None:
                 raise Starting() from error
-            if shows_unexpected_end(self._home / TRACE_NAME):
+            if shows_unexpected_end(self._home / TRACE_FILE_NAME):
                 raise NotRunning(self._start_hint, "pknd is not running: it ended unexpectedly") from error
             raise NotRunning(self._start_hint) from error
         except UnsafeSocket as error:

@@ -10,7 +10,7 @@ from pkn_system import system
 Value = str | int | Sequence[str]
 """One word of a command, or several."""
 
-_SLOT = "{}"
+_PLACEHOLDER = "{}"
 
 
 class _Word(NamedTuple):
@@ -32,31 +32,31 @@ def command_line(pattern: str, *values: Value) -> str:
     The word after an option counts as its value, so a flag stands last or before another option. If an
     argument begins with a hyphen, the options move to the front, and `--` ends them.
     """
-    words = list(_words(pattern, values))
+    words = list(_fill_pattern(pattern, values))
     arguments: list[_Word] = []
     options: list[_Word] = []
-    for place, word in enumerate(words):
-        follows_option = place > 0 and words[place - 1].is_option
+    for index, word in enumerate(words):
+        follows_option = index > 0 and words[index - 1].is_option
         if word.is_option or follows_option:
             options.append(word)
         else:
             arguments.append(word)
-    for place, argument in enumerate(arguments):
+    for index, argument in enumerate(arguments):
         if argument.looks_like_option:
-            words = [*arguments[:place], *options, _Word("--", is_value=False), *arguments[place:]]
+            words = [*arguments[:index], *options, _Word("--", is_value=False), *arguments[index:]]
             break
-    return " ".join(system.shell_word(word.text) if word.is_value else word.text for word in words)
+    return " ".join(system.shell_quote(word.text) if word.is_value else word.text for word in words)
 
 
-def _words(pattern: str, values: Sequence[Value]) -> Iterator[_Word]:
-    if pattern.count(_SLOT) != len(values):
+def _fill_pattern(pattern: str, values: Sequence[Value]) -> Iterator[_Word]:
+    if pattern.count(_PLACEHOLDER) != len(values):
         raise ValueError(f"{pattern!r} does not fit {len(values)} values")
     remaining = iter(values)
     for part in pattern.split():
-        if _SLOT not in part:
+        if _PLACEHOLDER not in part:
             yield _Word(part, is_value=False)
             continue
         value = next(remaining)
         texts = [str(value)] if isinstance(value, str | int) else value
         for text in texts:
-            yield _Word(part.replace(_SLOT, text), is_value=True)
+            yield _Word(part.replace(_PLACEHOLDER, text), is_value=True)

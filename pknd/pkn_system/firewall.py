@@ -11,7 +11,7 @@ from pkn_protocol.control.references import PAGE_PORT
 _PHONE_PORT = PAGE_PORT + 1
 
 
-def opening(firewall: str, port: int) -> str:
+def firewall_instructions(firewall: str, port: int) -> str:
     """Return how to let peers in."""
     if firewall == "ufw":
         return f"sudo ufw allow {port}/tcp && sudo ufw allow 5353/udp"

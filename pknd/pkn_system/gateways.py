@@ -8,35 +8,37 @@ import sys
 from ipaddress import IPv4Address
 
 _UP_WITH_GATEWAY = 0x3
-_SECONDS = 5.0
+_TIMEOUT_SECONDS = 5.0
 
 
-def printed_by(*command: str) -> str:
+def command_output(*command: str) -> str:
     """Return a program's output; nothing if it takes too long."""
     try:
-        done = subprocess.run(command, input=b"", capture_output=True, timeout=_SECONDS, check=False)
+        process = subprocess.run(
+            command, input=b"", capture_output=True, timeout=_TIMEOUT_SECONDS, check=False
+        )
     except subprocess.TimeoutExpired:
         return ""
-    return done.stdout.decode("ascii", "replace")
+    return process.stdout.decode("ascii", "replace")
 
 
 def gateway_of_linux(table: str) -> str | None:
     """Read the default route with the lowest metric from /proc/net/route."""
-    found = []
+    routes = []
     for line in table.splitlines()[1:]:
         _, _, gateway, flags, _, _, metric, mask, *_ = line.split()
         if int(mask, 16) == 0 and int(flags, 16) & _UP_WITH_GATEWAY == _UP_WITH_GATEWAY:
-            found.append((int(metric), IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
-    return str(min(found)[1]) if found else None
+            routes.append((int(metric), IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
+    return str(min(routes)[1]) if routes else None
 
 
-def gateway_of_bsd(shown: str) -> str | None:
+def gateway_of_bsd(output: str) -> str | None:
     """Read the output of `route -n get default`."""
-    found = re.search(r"^\s*gateway: (\d+\.\d+\.\d+\.\d+)$", shown, re.MULTILINE)
-    return found[1] if found else None
+    match = re.search(r"^\s*gateway: (\d+\.\d+\.\d+\.\d+)$", output, re.MULTILINE)
+    return match[1] if match else None
 
 
-def gateway_of_windows(shown: str) -> str | None:
+def gateway_of_windows(output: str) -> str | None:
     """Read the active default route with the lowest metric from `route print -4`, in any language."""
-    rows = re.findall(r"^ *0\.0\.0\.0 +0\.0\.0\.0 +([\d.]+) +[\d.]+ +(\d+)", shown, re.MULTILINE)
+    rows = re.findall(r"^ *0\.0\.0\.0 +0\.0\.0\.0 +([\d.]+) +[\d.]+ +(\d+)", output, re.MULTILINE)
     return str(min(rows, key=lambda row: int(row[1]))[0]) if rows else None

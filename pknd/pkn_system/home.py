@@ -7,18 +7,18 @@ from pathlib import Path
 
 from pkn_system import system
 
-_OF_STORE_PYTHON = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
+_STORE_PYTHON_HOME_GLOB = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
 
-TRACE_NAME = "pknd.trace"
+TRACE_FILE_NAME = "pknd.trace"
 """This file exists while the daemon runs, and stays if it ends unexpectedly."""
-FAILURE_NAME = "pknd.failure"
+FAILURE_FILE_NAME = "pknd.failure"
 """This file says why the last run gave up, until the next start."""
-SOCKET_LOOK_SECONDS = 5.0
+SOCKET_CHECK_SECONDS = 5.0
 """The daemon replaces a deleted socket file within this time."""
 MIN_FREE_BYTES = 500_000_000
 """With less free space the user is warned."""
-MOVE_HOME = "stop pkn, move that folder to a local disk, and name its new place in PKN_HOME"
-_REMOTE_FUSE = tuple(
+MOVE_HOME_HINT = "stop pkn, move that folder to a local disk, and name its new place in PKN_HOME"
+_REMOTE_FUSE_TYPES = tuple(
     f"fuse.{name}"
     for name in (
         "sshfs",
@@ -40,13 +40,13 @@ def shows_unexpected_end(trace: Path) -> bool:
     return trace.exists() and (system.announces_logout or trace.stat().st_size > 0)
 
 
-def home_folder(given: str | None) -> Path:
+def home_folder(home_option: str | None) -> Path:
     """Return `--home`, else PKN_HOME, else the platform's data folder; absolute, with links resolved."""
-    chosen = given or os.environ.get("PKN_HOME") or _data_folder()
+    chosen = home_option or os.environ.get("PKN_HOME") or _data_folder()
     return Path(os.path.realpath(Path(chosen).expanduser()))
 
 
-def usual_home() -> Path:
+def default_home() -> Path:
     """Return the home of a daemon that gets neither `--home` nor PKN_HOME."""
     return home_folder(_data_folder())
 
@@ -60,8 +60,8 @@ def _data_folder() -> str:
 
     folder = Path(user_data_dir("pkn", appauthor=False))
     # Another Python would not see the home that the Microsoft Store's has made.
-    earlier = () if folder.exists() else sorted(folder.parent.glob(_OF_STORE_PYTHON))
-    return str(earlier[-1] if earlier else folder)
+    store_homes = () if folder.exists() else sorted(folder.parent.glob(_STORE_PYTHON_HOME_GLOB))
+    return str(store_homes[-1] if store_homes else folder)
 
 
 def is_in_app_package(folder: Path) -> bool:
@@ -71,9 +71,9 @@ def is_in_app_package(folder: Path) -> bool:
 
 def network_drive_warning(folder: Path) -> str | None:
     """Warn of a home on a network drive. SQLite's write-ahead log needs a local disk."""
-    kind = system.silent_volume(folder)
+    kind = system.remote_volume_type(folder)
     # Most other file systems in user space are local, such as those of containers and encrypted folders.
-    if kind is None or (kind.startswith("fuse.") and not kind.startswith(_REMOTE_FUSE)):
+    if kind is None or (kind.startswith("fuse.") and not kind.startswith(_REMOTE_FUSE_TYPES)):
         return None
-    named = "" if kind == "network" else f" ({kind})"
-    return f"your home {folder} is on a network drive{named}, where its database can be damaged"
+    kind_suffix = "" if kind == "network" else f" ({kind})"
+    return f"your home {folder} is on a network drive{kind_suffix}, where its database can be damaged"

@@ -16,11 +16,11 @@ if TYPE_CHECKING:
 
     from pkn_system.notifiers.interface import Notifier
 
-Mark = Literal["link", "cloud", "hidden"]
+EntryMark = Literal["link", "cloud", "hidden"]
 
 
 class Files(ABC):
-    watches_trees = False
+    has_recursive_watches = False
     """One watch reports the changes in all folders below."""
 
     @abstractmethod
@@ -77,22 +77,22 @@ class Files(ABC):
         """Spell a folder so that paths below it may have any length."""
         return folder
 
-    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
+    def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
         """Tell whether an entry leads elsewhere, is downloaded when it is read, or is flagged as hidden."""
         return "link" if entry.is_symlink() else None
 
-    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
-        """Return when a file was made, in ns; None if its volume does not say. `about` is its `lstat`."""
-        seconds = getattr(about, "st_birthtime", None)
+    def birth_time(self, path: Path | str, file_stat: os.stat_result) -> int | None:
+        """Return when a file was made, in ns; None if its volume does not say. `file_stat` is its `lstat`."""
+        seconds = getattr(file_stat, "st_birthtime", None)
         return None if seconds is None else int(seconds * 1e9)
 
     @abstractmethod
-    def silent_volume(self, path: Path) -> str | None:
+    def remote_volume_type(self, path: Path) -> str | None:
         """Return the type of a path's file system if its changes may come without events."""
 
 
 class Privacy(ABC):
-    private_files_travel = True
+    private_files_are_portable = True
     """A private file can be made on a NAS, and its owner can read it on their next computer."""
 
     @abstractmethod
@@ -111,7 +111,7 @@ class Privacy(ABC):
     def make_private(self, folder: Path) -> None:
         """Keep other users out of a folder and all within."""
 
-    def close_to_confined(self, folder: Path) -> None:
+    def close_to_sandbox(self, folder: Path) -> None:
         """Keep the user's confined processes out of a folder, where they can still open files."""
 
     @abstractmethod
@@ -125,7 +125,7 @@ class Privacy(ABC):
         """Give a new file or folder the rights of its parent, where it does not inherit them."""
 
 
-class Launch(NamedTuple):
+class ProcessLaunch(NamedTuple):
     """How a running process was started."""
 
     arguments: Sequence[str]
@@ -138,7 +138,7 @@ class Processes(ABC):
     """Whether a daemon gets a signal before the system ends it."""
 
     @abstractmethod
-    def start_apart(
+    def start_detached(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:
         """Start a process that neither Ctrl-C nor the end of the terminal reaches, in the root folder."""
@@ -156,7 +156,7 @@ class Processes(ABC):
         except (psutil.Error, OSError):
             return None
 
-    def launches_with(self, word: str) -> Iterator[Launch]:
+    def find_launches(self, word: str) -> Iterator[ProcessLaunch]:
         """Describe the processes that have a word within an argument, as far as the system tells."""
         import psutil
 
@@ -164,7 +164,7 @@ class Processes(ABC):
             try:
                 arguments = process.cmdline()
                 if any(word in argument for argument in arguments):
-                    yield Launch(arguments, process.environ(), Path(process.cwd()))
+                    yield ProcessLaunch(arguments, process.environ(), Path(process.cwd()))
             except (psutil.Error, OSError):  # It has ended, or is another user's.
                 continue
 
@@ -190,7 +190,7 @@ class Processes(ABC):
         """Let this process yield to the user's work: from 1, a little, to 19, wholly."""
 
     @abstractmethod
-    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+    def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
         """Let a process yield to all others, and limit its memory where the system can. It may have ended."""
 
     def lower_thread_priority(self) -> None:
@@ -208,7 +208,7 @@ class Processes(ABC):
         """Limit this process's memory, and give up what rights it can (SECURITY.md)."""
 
     @abstractmethod
-    def end_in_seconds(self, seconds: int) -> None:
+    def set_exit_timer(self, seconds: int) -> None:
         """End this process after a time, whatever it does. 0 calls that off."""
 
 
@@ -225,7 +225,7 @@ class ControlListener(ABC):
 
 
 class Network(ABC):
-    authorities_in_file = False
+    has_system_ca_file = False
     """OpenSSL's file of certificate authorities is the system's own list."""
 
     @abstractmethod
@@ -269,7 +269,7 @@ class Network(ABC):
         """Name the active firewalls. Their rules are for administrators to read."""
 
 
-class Manager(Protocol):
+class ServiceManager(Protocol):
     """Service of one home. `file` is where its description lies."""
 
     @property
@@ -301,7 +301,7 @@ class Desktop(ABC):
     login_risk: str | None = None
     """Why the start at login is not chosen for the user, in sentences for them."""
 
-    def login_item(self, name: str) -> Manager:
+    def login_item(self, name: str) -> ServiceManager:
         """Return what starts a program at login. Only a system without a `service_manager` has it."""
         raise NotImplementedError
 
@@ -326,18 +326,18 @@ class Desktop(ABC):
         """Return a file name for a terminal that no later terminal gets."""
 
     @abstractmethod
-    def shell_word(self, text: str) -> str:
+    def shell_quote(self, text: str) -> str:
         """Quote a text as one word of the user's shell."""
 
     @abstractmethod
-    def usual_editor(self) -> str:
+    def default_editor(self) -> str:
         """Name the editor of a user who has chosen none."""
 
     @abstractmethod
     def run_editor(self, editor: str, path: Path) -> int:
         """Run an editor's command line on a file and on the user's terminal. Return its exit status."""
 
-    def typed_paths(self, word: str) -> list[str]:
+    def expand_paths(self, word: str) -> list[str]:
         """Expand `~` and wildcards in an argument, where the shell leaves that to programs."""
         return [word]
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
 
-from pkn_system.interface import Icon, Launch
+from pkn_system.interface import Icon, ProcessLaunch
 from pkn_system.posix import Posix
 
 if TYPE_CHECKING:
@@ -24,13 +24,32 @@ if TYPE_CHECKING:
 
 _THREAD_NICENESS = 5
 """A third of the weight of the event loop's thread: new records wait less while large contents are read."""
-_ARENAS = -8
+_M_ARENA_MAX = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
 _ADDRESS_GROUPS = 0x110
 """`RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR` of rtnetlink(7)."""
-_SILENT = ("nfs", "cifs", "smb", "9p", "afs", "ceph", "glusterfs", "davfs", "vboxsf", "vmhgfs", "fuse.")
+_REMOTE_TYPE_PREFIXES = (
+    "nfs",
+    "cifs",
+    "smb",
+    "9p",
+    "afs",
+    "ceph",
+    "glusterfs",
+    "davfs",
+    "vboxsf",
+    "vmhgfs",
+    "fuse.",
+)
 """Beginnings of types of file systems that other machines write to."""
-_LOCAL = ("fuse.ext", "fuse.ntfs", "fuse.exfat", "fuse.gocryptfs", "fuse.encfs", "fuse.mergerfs")
+_LOCAL_FUSE_PREFIXES = (
+    "fuse.ext",
+    "fuse.ntfs",
+    "fuse.exfat",
+    "fuse.gocryptfs",
+    "fuse.encfs",
+    "fuse.mergerfs",
+)
 _AT_FDCWD, _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, _STATX_BYTES = -100, 0x100, 0x800, 256
 _STATX_FIELDS = "=I76xqI"
 """`stx_mask` and `stx_btime` of statx(2), which Python does not wrap."""
@@ -44,7 +63,7 @@ def _statx() -> Callable[..., int] | None:
 
 
 class Linux(Posix):
-    authorities_in_file = True
+    has_system_ca_file = True
     service_manager = "systemd"
     usual_data_folder = "~/.local/share/pkn"
     _opener = "xdg-open"
@@ -57,7 +76,7 @@ class Linux(Posix):
     def drop_cached(self, descriptor: int) -> None:
         os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
 
-    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
+    def birth_time(self, path: Path | str, file_stat: os.stat_result) -> int | None:
         import ctypes
 
         if (statx := _statx()) is None:
@@ -68,21 +87,27 @@ class Linux(Posix):
         mask, seconds, nanoseconds = struct.unpack_from(_STATX_FIELDS, reply)
         return int(seconds * 10**9 + nanoseconds) if mask & _STATX_BTIME else None
 
-    def silent_volume(self, path: Path) -> str | None:
+    def remote_volume_type(self, path: Path) -> str | None:
         try:
             mounts = Path("/proc/self/mounts").read_bytes().splitlines()
         except OSError:
             return None
-        best, kind = b"", ""
+        deepest_mount, kind = b"", ""
         folder = os.fsencode(path)
         for line in mounts:
-            _, place, found, *_ = line.split(b" ")
+            _, mount_point, mount_type, *_ = line.split(b" ")
             # Spaces and the like are octal escapes there.
-            place = place.replace(b"\\040", b" ").replace(b"\\011", b"\t").replace(b"\\134", b"\\")
-            inside = place == b"/" or folder == place or folder.startswith(place + b"/")
-            if inside and len(place) >= len(best):
-                best, kind = place, found.decode("ascii", "replace")
-        return kind if kind.startswith(_SILENT) and not kind.startswith(_LOCAL) else None
+            mount_point = (
+                mount_point.replace(b"\\040", b" ").replace(b"\\011", b"\t").replace(b"\\134", b"\\")
+            )
+            is_inside = mount_point == b"/" or folder == mount_point or folder.startswith(mount_point + b"/")
+            if is_inside and len(mount_point) >= len(deepest_mount):
+                deepest_mount, kind = mount_point, mount_type.decode("ascii", "replace")
+        return (
+            kind
+            if kind.startswith(_REMOTE_TYPE_PREFIXES) and not kind.startswith(_LOCAL_FUSE_PREFIXES)
+            else None
+        )
 
     def is_running(self, pid: int) -> bool:
         # A zombie waits to be collected, which in a container without an init may take for ever.
@@ -94,26 +119,26 @@ class Linux(Posix):
         except OSError:
             return None
 
-    def launches_with(self, word: str) -> Iterator[Launch]:
+    def find_launches(self, word: str) -> Iterator[ProcessLaunch]:
         for process in Path("/proc").glob("[0-9]*"):
             try:
-                arguments = _words_in(process / "cmdline")
+                arguments = _read_nul_separated(process / "cmdline")
                 if any(word in argument for argument in arguments):
-                    variables = [entry.partition("=") for entry in _words_in(process / "environ")]
+                    variables = [entry.partition("=") for entry in _read_nul_separated(process / "environ")]
                     environment = {name: value for name, _, value in variables}
-                    yield Launch(arguments, environment, (process / "cwd").readlink())
+                    yield ProcessLaunch(arguments, environment, (process / "cwd").readlink())
             except OSError:  # It has ended, or is another user's.
                 continue
 
     def prepare_daemon(self, open_files: int) -> None:
         super().prepare_daemon(open_files)
         # A heap for each thread would keep 2 to 3 MiB unused, and the interpreter runs one at a time.
-        _call_glibc("mallopt", _ARENAS, 1)
+        _call_glibc("mallopt", _M_ARENA_MAX, 1)
 
-    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+    def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
         import resource
 
-        super().restrain(pid, niceness, memory_bytes)
+        super().limit_resources(pid, niceness, memory_bytes)
         # The kernel may share the CPU among sessions first. A process's own niceness then does nothing.
         with suppress(OSError):
             if os.getsid(pid) == pid:
@@ -170,7 +195,7 @@ def _call_glibc(name: str, *arguments: int) -> None:
         function(*arguments)
 
 
-def _words_in(file: Path) -> list[str]:
+def _read_nul_separated(file: Path) -> list[str]:
     return os.fsdecode(file.read_bytes()).rstrip("\0").split("\0")
 
 

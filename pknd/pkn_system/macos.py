@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 assert sys.platform == "darwin"
 
-from pkn_system.interface import Icon, Mark
+from pkn_system.interface import EntryMark, Icon
 from pkn_system.posix import Posix
 
 if TYPE_CHECKING:
@@ -23,13 +23,13 @@ _PATH_BYTES = 1024
 """MAXPATHLEN, which is what F_GETPATH fills."""
 _DATALESS = 0x40000000
 """SF_DATALESS: the content is in the cloud, and reading it would fetch it."""
-_SILENT = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
+_REMOTE_TYPE_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
 """Beginnings of types of file systems that other machines write to."""
-_FIREWALL = "/usr/libexec/ApplicationFirewall/socketfilterfw"
+_FIREWALL_PROGRAM = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 
 class MacOS(Posix):
-    watches_trees = True
+    has_recursive_watches = True
     service_manager = "launchd"
     usual_data_folder = "~/Library/Application Support/pkn"
     login_risk = (
@@ -56,35 +56,50 @@ class MacOS(Posix):
         with suppress(OSError):
             descriptor = self.open_descriptor(real)
             try:
-                found = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(_PATH_BYTES))
+                path_buffer = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(_PATH_BYTES))
             finally:
                 os.close(descriptor)
-            return Path(os.fsdecode(found.partition(b"\0")[0]))
+            return Path(os.fsdecode(path_buffer.partition(b"\0")[0]))
         return real
 
     def real_name(self, folder: Path, name: str) -> str:
         try:
-            about = os.lstat(folder / name)
+            file_stat = os.lstat(folder / name)
             names = os.listdir(folder)  # noqa: PTH208 - names alone
             if name in names:
                 return name
-            alike = [one for one in names if one.casefold() == name.casefold()]
-            return next((one for one in alike if os.path.samestat(os.lstat(folder / one), about)), name)
+            case_variants = [candidate for candidate in names if candidate.casefold() == name.casefold()]
+            return next(
+                (
+                    candidate
+                    for candidate in case_variants
+                    if os.path.samestat(os.lstat(folder / candidate), file_stat)
+                ),
+                name,
+            )
         except OSError:
             return name
 
-    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
+    def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
         with suppress(OSError):
             if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _DATALESS:
                 return "cloud"
-        return super().mark_of(entry)
+        return super().entry_mark(entry)
 
-    def silent_volume(self, path: Path) -> str | None:
+    def remote_volume_type(self, path: Path) -> str | None:
         import psutil
 
-        above = [one for one in psutil.disk_partitions(all=True) if path.is_relative_to(one.mountpoint)]
-        nearest = max(above, key=lambda one: len(one.mountpoint), default=None)
-        return nearest.fstype if nearest is not None and nearest.fstype.startswith(_SILENT) else None
+        enclosing = [
+            partition
+            for partition in psutil.disk_partitions(all=True)
+            if path.is_relative_to(partition.mountpoint)
+        ]
+        nearest = max(enclosing, key=lambda partition: len(partition.mountpoint), default=None)
+        return (
+            nearest.fstype
+            if nearest is not None and nearest.fstype.startswith(_REMOTE_TYPE_PREFIXES)
+            else None
+        )
 
     def confine(self, memory_bytes: int) -> None:
         import psutil
@@ -109,15 +124,17 @@ class MacOS(Posix):
         return ScriptNotifier()
 
     def gateway(self) -> str | None:
-        from pkn_system.gateways import gateway_of_bsd, printed_by
+        from pkn_system.gateways import command_output, gateway_of_bsd
 
-        return gateway_of_bsd(printed_by("/sbin/route", "-n", "get", "default"))
+        return gateway_of_bsd(command_output("/sbin/route", "-n", "get", "default"))
 
     def firewalls(self, root: Path) -> Iterator[str]:
         import subprocess
 
         if (
             b"enabled"
-            in subprocess.run([_FIREWALL, "--getglobalstate"], capture_output=True, check=False).stdout
+            in subprocess.run(
+                [_FIREWALL_PROGRAM, "--getglobalstate"], capture_output=True, check=False
+            ).stdout
         ):
             yield "macOS"

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 assert sys.platform != "win32"
 
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
+_GROUP_AND_OTHER_BITS = stat.S_IRWXG | stat.S_IRWXO
 
 
 class Posix(System):
@@ -56,16 +56,16 @@ class Posix(System):
         return path.stat().st_uid == os.geteuid()
 
     def is_private(self, path: Path) -> bool:
-        return self.is_own(path) and not path.stat().st_mode & _OTHERS
+        return self.is_own(path) and not path.stat().st_mode & _GROUP_AND_OTHER_BITS
 
     def make_private(self, folder: Path) -> None:
         folder.chmod(FOLDER_MODE)
 
     def privacy_command(self, file: Path) -> str:
-        return f"chmod 600 {self.shell_word(str(file))}"
+        return f"chmod 600 {self.shell_quote(str(file))}"
 
     def keep_new_files_private(self) -> None:
-        os.umask(_OTHERS)
+        os.umask(_GROUP_AND_OTHER_BITS)
 
     def share_like_folder(self, path: Path) -> None:
         rights = path.parent.stat().st_mode & (0o2777 if path.is_dir() else 0o666)
@@ -74,7 +74,7 @@ class Posix(System):
             os.fchmod(descriptor, rights)
         os.close(descriptor)
 
-    def start_apart(
+    def start_detached(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:
         from subprocess import Popen
@@ -96,9 +96,9 @@ class Posix(System):
 
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         if 0 <= soft < open_files:
-            wanted = open_files if hard == resource.RLIM_INFINITY else min(hard, open_files)
+            new_limit = open_files if hard == resource.RLIM_INFINITY else min(hard, open_files)
             with suppress(OSError, ValueError):
-                resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+                resource.setrlimit(resource.RLIMIT_NOFILE, (new_limit, hard))
 
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -113,7 +113,7 @@ class Posix(System):
     def lower_priority(self, niceness: int) -> None:
         os.nice(niceness)
 
-    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+    def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
         with suppress(OSError):
             os.setpriority(os.PRIO_PROCESS, pid, niceness)
 
@@ -126,7 +126,7 @@ class Posix(System):
                 resource.setrlimit(limit, (value, value))
         resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
 
-    def end_in_seconds(self, seconds: int) -> None:
+    def set_exit_timer(self, seconds: int) -> None:
         signal.alarm(seconds)
 
     def control_path(self, home: Path) -> Path:
@@ -156,21 +156,21 @@ class Posix(System):
         device = os.ttyname(descriptor).removeprefix("/dev/").replace("/", "-")
         return f"{device}-{os.getsid(0)}"
 
-    def shell_word(self, text: str) -> str:
+    def shell_quote(self, text: str) -> str:
         """Quote so that sh, bash, zsh and fish all read the same word."""
         import shlex
 
-        if not all(map(_is_pasted_back, text)):
+        if not all(map(_survives_pasting, text)):
             # A terminal would not hand such characters back, or would obey them.
-            return f"\"$(printf '{''.join(map(_for_printf, text))}')\""
+            return f"\"$(printf '{''.join(map(_escape_for_printf, text))}')\""
         if "\\" in text:
             # fish reads backslashes within single quotes too.
-            return "\\\\".join(part and self.shell_word(part) for part in text.split("\\"))
+            return "\\\\".join(part and self.shell_quote(part) for part in text.split("\\"))
         quoted = shlex.quote(text)
         # zsh expands =name, and fish %self.
         return f"'{quoted}'" if quoted.startswith(("=", "%")) else quoted
 
-    def usual_editor(self) -> str:
+    def default_editor(self) -> str:
         import shutil
 
         return next(filter(shutil.which, ("sensible-editor", "vim", "nano")), "vi")
@@ -214,13 +214,13 @@ class Posix(System):
         return show
 
 
-def _is_pasted_back(character: str) -> bool:
+def _survives_pasting(character: str) -> bool:
     """Beyond Python's printable ones, names have other spaces, joiners and newer emoji."""
     is_emoji = "\U0001f000" <= character <= "\U0001faff"
     return character.isprintable() or is_emoji or character in "\xa0\u202f\u3000\u200c\u200d"
 
 
-def _for_printf(character: str) -> str:
-    if _is_pasted_back(character) and character not in "%\\'\"!-":
+def _escape_for_printf(character: str) -> str:
+    if _survives_pasting(character) and character not in "%\\'\"!-":
         return character
     return "".join(f"\\{byte:03o}" for byte in os.fsencode(character))

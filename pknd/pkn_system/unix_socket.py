@@ -43,20 +43,22 @@ class UnixListener(ControlListener):
                 raise FileExistsError(path)
             path.unlink()
         self.socket = socket.socket(socket.AF_UNIX)
-        before = os.umask(_SOCKET_UMASK)
+        old_umask = os.umask(_SOCKET_UMASK)
         try:
             self.socket.bind(str(path))
         except OSError:
             self.socket.close()
             raise
         finally:
-            os.umask(before)
+            os.umask(old_umask)
 
     def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
         check_peer(sys.platform, connection.getsockopt, os.geteuid())
 
 
 def _check_folder(folder: Path) -> None:
-    about = folder.lstat()
-    is_link = not stat.S_ISDIR(about.st_mode)
-    check_folder(str(folder), mode=about.st_mode, owner=about.st_uid, is_link=is_link, user_id=os.geteuid())
+    folder_stat = folder.lstat()
+    is_link = not stat.S_ISDIR(folder_stat.st_mode)
+    check_folder(
+        str(folder), mode=folder_stat.st_mode, owner=folder_stat.st_uid, is_link=is_link, user_id=os.geteuid()
+    )

@@ -10,7 +10,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.tasks import STREAKS, kept_up
+from pknd.base.tasks import STREAKS, run_with_restarts
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serve_control_api
 from pknd.faces.wiring import FacesWing
@@ -48,7 +48,7 @@ class Daemon:
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
         self.storage = StorageWing(env, config, home)
-        self._stop = stop
+        self._stop_event = stop
 
     async def run(self) -> None:
         """Run until stopped."""
@@ -58,7 +58,7 @@ class Daemon:
         self.network = network = await open_network(storage, social)
         self.library = library = LibraryWing(storage, social, network)
         self.finding = finding = FindingWing(storage, social, network, library)
-        self.transfer = transfer = TransferWing(storage, social, network, library, finding, self._site)
+        self.transfer = transfer = TransferWing(storage, social, network, library, finding, self._site_url)
         self.faces = faces = FacesWing(storage, social, network, library, finding, transfer, self.stop)
         loops = network.loops | library.loops | finding.loops | storage.loops | transfer.loops | faces.loops
         # Before the loops, so that those that wait for peers see the first dials.
@@ -68,11 +68,11 @@ class Daemon:
         log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
         try:
             async with asyncio.TaskGroup() as tasks, serve_control_api(storage.home, faces.services):
-                running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
+                running = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
                 await faces.start()
                 env.store.start_damage_check()
                 log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
-                await self._stop.wait()
+                await self._stop_event.wait()
                 for task in running:
                     task.cancel()
         finally:
@@ -85,7 +85,7 @@ class Daemon:
             await network.close()
 
     def stop(self) -> None:
-        self._stop.set()
+        self._stop_event.set()
 
-    async def _site(self) -> str:
+    async def _site_url(self) -> str:
         return await self.faces.browser.base_address()

@@ -17,14 +17,20 @@ from pathlib import Path
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_system import system
-from pkn_system.home import FAILURE_NAME, MOVE_HOME, TRACE_NAME, home_folder, network_drive_warning
+from pkn_system.home import (
+    FAILURE_FILE_NAME,
+    MOVE_HOME_HINT,
+    TRACE_FILE_NAME,
+    home_folder,
+    network_drive_warning,
+)
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.advice import in_words
-from pknd.base.crashes import traced
-from pknd.base.errors import DomainError, summarised
+from pknd.base.advice import with_advice
+from pknd.base.crashes import trace_crashes
+from pknd.base.errors import DomainError, summarise_error
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
 from pknd.storage.backup.placement import finish_restore, has_staged_home
@@ -41,85 +47,85 @@ EXIT_AFTER_SECONDS = 5.0
 _OPEN_FILES = 4096
 """Each download keeps some dozen files open, and macOS allows a process only 256 unless it asks."""
 # EX_TEMPFAIL of sysexits.h: who started us at the same moment as somebody else can wait for the other one.
-HOME_IN_USE = 75
+EXIT_HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
-WRONG_WORDS = 65
+EXIT_WRONG_WORDS = 65
 _MAX_INPUT_CHARS = 4096
 _FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable", "system")
 """A network drive may cause these, since many lack sockets, locks or owners."""
 
-Run = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
+RunDaemon = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
 """The daemon: it runs until the event is set, or sets it itself, and returns when all is closed."""
 
 
-def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
+def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -> int:
     """Run pknd in the foreground until SIGTERM, SIGINT or `pkn down`, and return the exit status."""
-    given = argument_parser().parse_args(arguments)
-    if given.background:
+    options = argument_parser().parse_args(arguments)
+    if options.background:
         system.outlive_terminal()
     system.keep_new_files_private()
     system.prepare_streams()
     system.prepare_daemon(_OPEN_FILES)
     try:
         # Before there is a home: wrong words change nothing.
-        seed = _read_words() if given.recover or given.new_key else None
-        invitation = _read_invitation() if given.join else None
-        home = open_home(home_folder(given.home))
+        seed = _read_recovery_seed() if options.recover or options.new_key else None
+        invitation = _read_invitation() if options.join else None
+        home = open_home(home_folder(options.home))
         lock = HomeLock(home.folder)
         try:
-            system.delete(home.folder / FAILURE_NAME)
+            system.delete(home.folder / FAILURE_FILE_NAME)
             finish_restore(home.folder)
             if seed is not None:
-                _recover(home, seed, new_key=given.new_key)
-            config = ConfigFile(home.config, _settings(given))
+                _recover_keys(home, seed, new_key=options.new_key)
+            config = ConfigFile(home.config, _settings_from_options(options))
             log.configure(
                 config.config.log_level,
-                LogFormat(given.log_format),
-                file=home.log if given.background else None,
+                LogFormat(options.log_format),
+                file=home.log if options.background else None,
             )
             # In the foreground the log is stderr, where a refusal stands alone.
             log.event(
                 "daemon.starting",
-                LogLevel.INFO if given.background else LogLevel.DEBUG,
+                LogLevel.INFO if options.background else LogLevel.DEBUG,
                 version=VERSION,
                 home=home.folder,
                 pid=os.getpid(),
             )
             if warning := network_drive_warning(home.folder):
-                log.event("home.network_drive", LogLevel.WARNING, problem=warning, hint=MOVE_HOME)
+                log.event("home.network_drive", LogLevel.WARNING, problem=warning, hint=MOVE_HOME_HINT)
             if invitation is not None:
-                _join(home, invitation)
-            with traced(home.folder / TRACE_NAME, is_expected=_told):
-                _serve(run or load_daemon(), config, home, _settings(given))
+                _join_device(home, invitation)
+            with trace_crashes(home.folder / TRACE_FILE_NAME, is_expected=_find_user_error):
+                _serve(run or load_daemon(), config, home, _settings_from_options(options))
             log.event("daemon.stopped")
         except Exception as error:
             # For doctor, since nobody sees what a service prints. A refused recovery or join changes nothing.
             if seed is None and invitation is None:
                 with contextlib.suppress(OSError):
-                    line = in_words((_explained(error, home.folder) or summarised(error)).line())
-                    (home.folder / FAILURE_NAME).write_text(line, "utf-8", "replace")
+                    line = with_advice((_explain_error(error, home.folder) or summarise_error(error)).line())
+                    (home.folder / FAILURE_FILE_NAME).write_text(line, "utf-8", "replace")
             raise
         finally:
             lock.release()
     except KeyboardInterrupt:
         return 1
     except Exception as error:
-        return _failed(error, home_folder(given.home), background=given.background)
+        return _report_failure(error, home_folder(options.home), background=options.background)
     return 0
 
 
-def _serve(run: Run, config: ConfigFile, home: Home, settings: dict[str, str]) -> None:
+def _serve(run: RunDaemon, config: ConfigFile, home: Home, settings: dict[str, str]) -> None:
     """Run the daemon, and again whenever the browser has restored a home.
 
     The process and its lock stay, so a service manager notices nothing.
     """
     while True:
         _remember_start(home, settings)
-        deadline = _exit_timer()
-        is_signalled = _run_on_loop(_supervised(run, config, home, deadline))
+        exit_timer = _exit_timer()
+        is_signalled = _run_on_loop(_run_until_stopped(run, config, home, exit_timer))
         if is_signalled or not has_staged_home(home.folder):
             return
-        deadline.cancel()
+        exit_timer.cancel()
         # Windows moves no file that an unreachable object still holds open.
         gc.collect()
         finish_restore(home.folder)
@@ -133,14 +139,14 @@ def _run_on_loop(work: Coroutine[object, None, object]) -> object:
         return runner.run(work)
 
 
-def _read_words() -> bytes:
+def _read_recovery_seed() -> bytes:
     """Read the author's secret from 24 words on standard input. Raises WrongWords."""
     from pknd.storage.keys.words import seed_from_words
 
     return seed_from_words(sys.stdin.read(_MAX_INPUT_CHARS))
 
 
-def _recover(home: Home, seed: bytes, *, new_key: bool) -> None:
+def _recover_keys(home: Home, seed: bytes, *, new_key: bool) -> None:
     from pknd.storage.keys.secrets import recover_keys
     from pknd.storage.store.engine.database import read_database_owner
 
@@ -157,13 +163,13 @@ def _read_invitation() -> Invitation:
     return read_device_invitation(sys.stdin.read(_MAX_INPUT_CHARS), now=machine.now())
 
 
-def _join(home: Home, invitation: Invitation) -> None:
+def _join_device(home: Home, invitation: Invitation) -> None:
     from pknd.network.devices.joining import DeviceJoin
 
     _run_on_loop(DeviceJoin(home, invitation, machine.now(), machine.monotonic, machine.random_bytes).run())
 
 
-def load_daemon() -> Run:
+def load_daemon() -> RunDaemon:
     """Load the modules of the daemon, and return its function."""
     # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
@@ -188,14 +194,14 @@ def _load_aiohttp() -> None:
 
     Its default TLS context then lacks them. Each of the daemon's clients brings its own.
     """
-    usual = os.environ.get("SSL_CERT_FILE")
+    previous = os.environ.get("SSL_CERT_FILE")
     os.environ["SSL_CERT_FILE"] = os.devnull
     try:
         import aiohttp  # noqa: F401
     finally:
         del os.environ["SSL_CERT_FILE"]
-        if usual is not None:
-            os.environ["SSL_CERT_FILE"] = usual
+        if previous is not None:
+            os.environ["SSL_CERT_FILE"] = previous
 
 
 def argument_parser() -> argparse.ArgumentParser:
@@ -210,13 +216,13 @@ def argument_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--name", help="the name that others see; `pkn up` or the browser can ask for it later"
     )
-    first = parser.add_mutually_exclusive_group()
-    first.add_argument(
+    first_step = parser.add_mutually_exclusive_group()
+    first_step.add_argument(
         "--join",
         action="store_true",
         help="read an invitation of your other machine from standard input first",
     )
-    first.add_argument(
+    first_step.add_argument(
         "--recover", action="store_true", help="read your 24 recovery words from standard input first"
     )
     parser.add_argument("--new-key", action="store_true", help="as --recover, and replace the device key")
@@ -238,12 +244,12 @@ def argument_parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _settings(given: argparse.Namespace) -> dict[str, str]:
+def _settings_from_options(options: argparse.Namespace) -> dict[str, str]:
     """Collect the settings that the command line gives for this run."""
-    texts = {"name": given.name, "listen": given.listen, "log_level": given.log_level}
-    if given.web:
+    texts = {"name": options.name, "listen": options.listen, "log_level": options.log_level}
+    if options.web:
         texts["web"] = "true"
-    if given.no_mdns:
+    if options.no_mdns:
         texts["mdns"] = "false"
     return {key: text for key, text in texts.items() if text is not None}
 
@@ -254,7 +260,9 @@ def _remember_start(home: Home, settings: dict[str, str]) -> None:
         home.last_start.write_text(json.dumps(settings), "utf-8")
 
 
-async def _supervised(run: Run, config: ConfigFile, home: Home, deadline: threading.Timer) -> bool:
+async def _run_until_stopped(
+    run: RunDaemon, config: ConfigFile, home: Home, exit_timer: threading.Timer
+) -> bool:
     """Run the daemon; on the first signal ask it to stop, on the second cancel it. Tell whether one came."""
     stop, signalled = asyncio.Event(), asyncio.Event()
     daemon = asyncio.ensure_future(run(config, home, stop))
@@ -268,13 +276,13 @@ async def _supervised(run: Run, config: ConfigFile, home: Home, deadline: thread
         signalled.set()
 
     system.on_stop_signals(loop, on_signal)
-    asked = asyncio.ensure_future(stop.wait())
+    stop_requested = asyncio.ensure_future(stop.wait())
     try:
-        await asyncio.wait((daemon, asked), return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait((daemon, stop_requested), return_when=asyncio.FIRST_COMPLETED)
         if not daemon.done():
-            deadline.start()
-            _, late = await asyncio.wait((daemon,), timeout=CANCEL_AFTER_SECONDS)
-            if late:
+            exit_timer.start()
+            _, pending = await asyncio.wait((daemon,), timeout=CANCEL_AFTER_SECONDS)
+            if pending:
                 log.event("daemon.stop_late", LogLevel.WARNING, after_s=CANCEL_AFTER_SECONDS)
                 daemon.cancel()
         try:
@@ -283,58 +291,60 @@ async def _supervised(run: Run, config: ConfigFile, home: Home, deadline: thread
             if not stop.is_set():
                 raise
     finally:
-        asked.cancel()
+        stop_requested.cancel()
     return signalled.is_set()
 
 
 def _exit_timer() -> threading.Timer:
     """Make the timer that ends the process when closing hangs, so that `pkn down` need not wait."""
 
-    def leave() -> None:
+    def force_exit() -> None:
         log.event("daemon.stop_forced", LogLevel.ERROR, after_s=EXIT_AFTER_SECONDS)
         os._exit(1)
 
-    timer = threading.Timer(EXIT_AFTER_SECONDS, leave)
+    timer = threading.Timer(EXIT_AFTER_SECONDS, force_exit)
     timer.daemon = True
     return timer
 
 
-def _failed(error: Exception, folder: Path, *, background: bool) -> int:
+def _report_failure(error: Exception, folder: Path, *, background: bool) -> int:
     """Say in one line what was wrong and what to do, and in the log where that is not stderr as well; the
     exit status."""
-    told = _explained(error, folder)
-    if told is None:
-        told = DomainError(
+    failure = _explain_error(error, folder)
+    if failure is None:
+        failure = DomainError(
             "internal", f"unexpected error: {type(error).__name__}: {error}", "--log-level debug shows where"
         )
-        log.traceback_of(error)
+        log.debug_traceback(error)
     if background:
-        log.event("daemon.failed", LogLevel.ERROR, code=told.code, error=told.message, hint=told.hint)
-    print(f"pknd: {log.one_line(in_words(told.line()))}", file=sys.stderr)
-    if told.code == "wrong-words":
-        return WRONG_WORDS
-    return HOME_IN_USE if isinstance(told, HomeInUse) else 1
+        log.event(
+            "daemon.failed", LogLevel.ERROR, code=failure.code, error=failure.message, hint=failure.hint
+        )
+    print(f"pknd: {log.escape_unprintable(with_advice(failure.line()))}", file=sys.stderr)
+    if failure.code == "wrong-words":
+        return EXIT_WRONG_WORDS
+    return EXIT_HOME_IN_USE if isinstance(failure, HomeInUse) else 1
 
 
-def _explained(error: Exception, folder: Path) -> DomainError | None:
+def _explain_error(error: Exception, folder: Path) -> DomainError | None:
     """Find the error for the user, and name a network drive where that is its likely cause."""
-    failure = _told(error)
+    failure = _find_user_error(error)
     if failure is None or failure.code not in _FILE_SYSTEM_FAILURES:
         return failure
     if warning := network_drive_warning(folder):
-        return DomainError(failure.code, f"{failure.message}; {warning}", MOVE_HOME)
+        return DomainError(failure.code, f"{failure.message}; {warning}", MOVE_HOME_HINT)
     return failure
 
 
-def _told(error: BaseException) -> DomainError | None:
+def _find_user_error(error: BaseException) -> DomainError | None:
     """Find the first error for the user, where task groups wrap several."""
     if isinstance(error, DomainError):
         return error
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
-            found = _told(inner)
-            if found is not None:
-                return found
+            user_error = _find_user_error(inner)
+            if user_error is not None:
+                return user_error
     if isinstance(error, OSError) and error.filename is not None:
         return DomainError("system", f"{error.filename}: {error.strerror}", "check its owner and free space")
     return None

@@ -16,7 +16,7 @@ from pkn_cli.diagnosis.daemon import network
 from pkn_cli.service.systemd import Systemd
 from pkn_protocol.control.people import Announcement, Found, Peers
 from pkn_protocol.control.status import OpenDefault
-from pkn_system.firewall import opening
+from pkn_system.firewall import firewall_instructions
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import IDENTITY, PEER, STATUS
@@ -139,7 +139,7 @@ def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: 
 
 def test_the_advice_for_windows_holds_on_public_networks_and_deletes_nothing(monkeypatch) -> None:
     monkeypatch.setattr("sys._base_executable", "/O'Hara/python.exe")
-    advice = opening("Windows", 7870)
+    advice = firewall_instructions("Windows", 7870)
     assert all(part in advice for part in ("-Profile Any", "-LocalPort 7870", "O''Hara", "Action -eq Block"))
     assert "Remove" not in advice
 

@@ -22,7 +22,7 @@ from pkn_cli.output.wrapping import wrap
 from pkn_cli.root import pkn
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_system.command_lines import command_line
-from pknd.base.advice import WORDS, in_words
+from pknd.base.advice import STEP_TEXTS, with_advice
 from tests.support.shells import SHELLS, run_script
 
 SOURCE = Path(pkn_cli.__file__).parent
@@ -80,12 +80,12 @@ def hints() -> Iterator[tuple[str, str, list[str]]]:
             values = [next(names) for _ in range(pattern.count("{}"))]
             command = typed(pattern, *values)
             yield f"to do what this sentence says: {command}; or leave it as it is", command, values
-        for step, words in WORDS.items():
+        for step, words in STEP_TEXTS.items():
             facts = {name: next(names) for name in re.findall(r"{(\w+)}", words) if name != "pkn"}
             if step is Step.FILTER_ITEMS:
                 facts = {"author": next(names)}
             if facts and step is not Step.REPAIR:
-                sentence = in_words(Notice("that did not work", NextStep(step, facts)))
+                sentence = with_advice(Notice("that did not work", NextStep(step, facts)))
                 yield sentence, sentence.partition("`")[2].rpartition("`")[0], list(facts.values())
 
 

@@ -175,7 +175,7 @@ class Node(AnyNode):
             prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
             command = [*prefix, sys.executable, "-P", "-m", "pknd", *arguments]
             if sys.platform == "win32":
-                self.process = system.start_apart(
+                self.process = system.start_detached(
                     command, stderr=log, stdout=log, environment=self.environment
                 )
             else:

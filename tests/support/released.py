@@ -46,7 +46,9 @@ class ReleasedNode(Node):
         if self.network_namespace:
             command[:0] = ["ip", "netns", "exec", self.network_namespace]
         with self.log_path.open("ab") as log:
-            self.process = system.start_apart(command, stdout=log, stderr=log, environment=self.environment)
+            self.process = system.start_detached(
+                command, stdout=log, stderr=log, environment=self.environment
+            )
 
 
 def why_no_release() -> str | None:

@@ -173,7 +173,7 @@ def test_a_document_that_word_has_open_is_read_and_a_locked_one_named(anna: Node
 def test_placeholders_and_junctions_are_known(attributes: int, tag: int, mark: str | None) -> None:
     # Only a cloud provider can make a placeholder.
     about = SimpleNamespace(st_file_attributes=attributes, st_reparse_tag=tag)
-    assert system.mark_of(SimpleNamespace(stat=lambda **_: about, is_file=lambda: True)) == mark
+    assert system.entry_mark(SimpleNamespace(stat=lambda **_: about, is_file=lambda: True)) == mark
 
 
 def test_a_followed_folder_is_published_and_a_retraction_erases(anna: Node, tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ import click
 
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
 from pkn_cli.root import pkn
-from pknd.main import HOME_IN_USE, WRONG_WORDS, argument_parser
+from pknd.main import EXIT_HOME_IN_USE, EXIT_WRONG_WORDS, argument_parser
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
 PAGE = FOLDER / "commands.md"
@@ -111,8 +111,8 @@ def _daemon() -> Iterator[str]:
         yield f"| `{action.option_strings[-1]}{value}` | {choices}{action.help} |"
     yield (
         "\nOptions override [the settings](configuration.md) for this run. The exit status is 0 after a stop,"
-        f" 1 after a failure,\n2 for wrong usage, {WRONG_WORDS} for wrong recovery words,"
-        f" and {HOME_IN_USE} if another daemon serves the home.\n"
+        f" 1 after a failure,\n2 for wrong usage, {EXIT_WRONG_WORDS} for wrong recovery words,"
+        f" and {EXIT_HOME_IN_USE} if another daemon serves the home.\n"
     )
 
 

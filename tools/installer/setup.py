@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 from packaging.utils import parse_wheel_filename
 from packaging.version import Version
 
-from pkn_system.icons.picture import draw
+from pkn_system.icons.picture import draw_icon
 from tools.installer import licences
 from tools.installer.runtime import SITE, build_runtime
 from tools.installer.tools import UV, WORK, compile_bytecode, run
@@ -53,7 +53,7 @@ def add_pkn(wheel: Path, app: Path) -> Version:
         sys.exit(f"the setup needs the visual editor, which was not built: {reason}")
     shutil.copytree(_HERE / "pkn_setup", site / "pkn_setup", ignore=shutil.ignore_patterns("__pycache__"))
     compile_bytecode(app)
-    draw(app / "pkn.ico")
+    draw_icon(app / "pkn.ico")
     texts.mkdir()
     # pkn's wheel has those of the editor's libraries too.
     licences.copy_from_wheels(site, texts)

@@ -11,7 +11,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.advised import shell_command, typed
 from pkn_cli.service.manager import (
-    Manager,
+    ServiceManager,
     daemon_command,
     errors_file,
     manager_of,
@@ -105,7 +105,7 @@ def _require_home(app: App) -> None:
         raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {typed('up')}")
 
 
-def _show(app: App, manager: Manager) -> None:
+def _show(app: App, manager: ServiceManager) -> None:
     here, of_system = manager.file.exists(), system_unit_of(app.home)
     if app.json:
         more = {"system_unit": str(of_system)} if of_system else {}

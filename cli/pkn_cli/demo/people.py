@@ -137,7 +137,7 @@ class Person:
     ) -> tuple[int, str, str]:
         pipes = {"stdin": subprocess.PIPE, "stdout": stdout, "stderr": subprocess.PIPE}
         # Apart, so that Ctrl-C reaches only the demo, which decides when a command may end.
-        with system.start_apart([*self.program, *words], environment=self.environment, **pipes) as process:
+        with system.start_detached([*self.program, *words], environment=self.environment, **pipes) as process:
             try:
                 output, errors = process.communicate(text.encode(), timeout=_COMMAND_SECONDS)
             except subprocess.TimeoutExpired:
@@ -154,7 +154,7 @@ class Person:
         """Write a word as the person would type it."""
         if word.startswith("PKN"):
             return word[:_SHOWN_LINK_CHARS] + "…"
-        return system.shell_word(item_ref(word.removeprefix(f"{self.home.parent}{os.sep}")))
+        return system.shell_quote(item_ref(word.removeprefix(f"{self.home.parent}{os.sep}")))
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from pkn_cli.output.amounts import count, span
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import CLOCK, Status
 from pkn_system import system
-from pkn_system.firewall import opening
+from pkn_system.firewall import firewall_instructions
 
 
 def state(status: Status) -> Iterator[Finding]:
@@ -90,7 +90,7 @@ def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
         yield Finding(
             "firewall",
             f"{active[0]} is active, and nobody has connected to your daemon yet",
-            hint=unbroken(opening(active[0], port)),
+            hint=unbroken(firewall_instructions(active[0], port)),
         )
     else:
         yield Finding("firewall", "peers have come in" if came_in else "none that pkn knows is active")

@@ -17,9 +17,9 @@ from pkn_cli.service.ownership import renew_command, take_over_command, takes_ov
 from pkn_client.process import daemon_process
 from pkn_system import system
 from pkn_system.home import (
-    FAILURE_NAME,
+    FAILURE_FILE_NAME,
     MIN_FREE_BYTES,
-    MOVE_HOME,
+    MOVE_HOME_HINT,
     is_in_app_package,
     network_drive_warning,
 )
@@ -31,7 +31,7 @@ def stopped(home: Path, failure: NotRunning) -> Finding:
     """Say why no daemon answers."""
     unit = system_unit_of(home)
     start = shell_command("sudo systemctl restart {}", unit.stem) if unit else typed("up")
-    file = home / FAILURE_NAME
+    file = home / FAILURE_FILE_NAME
     try:
         reason, since = file.read_text("utf-8", "replace"), int(file.stat().st_mtime * 1000)
     except OSError:
@@ -51,7 +51,7 @@ def disk(home: Path) -> Finding:
             rf"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: {installing}",
         )
     if warning := network_drive_warning(home):
-        return Finding("network-drive", warning, MOVE_HOME)
+        return Finding("network-drive", warning, MOVE_HOME_HINT)
     free = shutil.disk_usage(home).free
     if free < MIN_FREE_BYTES:
         return Finding("disk", f"only {size(free)} are free in {home}", "delete something on this volume")

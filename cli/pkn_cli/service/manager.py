@@ -8,13 +8,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_system import system
-from pkn_system.interface import Manager as Manager
+from pkn_system.interface import ServiceManager as ServiceManager
 
 _ERRORS = "service-errors"
 _SYSTEM_UNITS = Path("/etc/systemd/system/multi-user.target.wants")
 
 
-def manager_of(home: Path) -> Manager:
+def manager_of(home: Path) -> ServiceManager:
     """Return the manager for a home's service."""
     name = service_name(home)
     if system.service_manager == "launchd":
@@ -28,7 +28,7 @@ def manager_of(home: Path) -> Manager:
     return system.login_item(name)
 
 
-def installed(home: Path) -> Manager | None:
+def installed(home: Path) -> ServiceManager | None:
     """Return the manager of a home's service if it is installed."""
     manager = manager_of(home)
     return manager if manager.file.exists() else None

@@ -16,12 +16,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX
-from pkn_system.icons.picture import draw
+from pkn_system.icons.picture import draw_icon
 
-_REGISTER = (
+_LSREGISTER = (
     "/System/Library/Frameworks/CoreServices.framework/Frameworks/LaunchServices.framework/Support/lsregister"
 )
-_TYPE = "org.pkn.invitation"
+_INVITATION_TYPE_ID = "org.pkn.invitation"
 # If the command fails, the applet shows its standard error in a dialog.
 _SCRIPT = """\
 on run
@@ -45,12 +45,12 @@ _PROPERTIES = {
             "CFBundleTypeRole": "Viewer",
             "CFBundleTypeIconFile": "pkn.icns",
             "LSHandlerRank": "Owner",
-            "LSItemContentTypes": [_TYPE],
+            "LSItemContentTypes": [_INVITATION_TYPE_ID],
         }
     ],
     "UTExportedTypeDeclarations": [
         {
-            "UTTypeIdentifier": _TYPE,
+            "UTTypeIdentifier": _INVITATION_TYPE_ID,
             "UTTypeDescription": INVITATION_KIND,
             "UTTypeConformsTo": ["public.data", "public.content"],
             "UTTypeTagSpecification": {
@@ -70,30 +70,32 @@ class Applet:
         self._app.parent.mkdir(exist_ok=True)
         script = _SCRIPT.format(command=shlex.join(command).replace("\\", "\\\\").replace('"', '\\"'))
         with tempfile.TemporaryDirectory(dir=self._app.parent, prefix=".pkn-") as folder:
-            made = Path(folder, self._app.name)
-            _run("osacompile", "-o", made, *(word for line in script.splitlines() for word in ("-e", line)))
-            draw(made / "Contents" / "Resources" / "pkn.icns")
-            file = made / "Contents" / "Info.plist"
+            new_app = Path(folder, self._app.name)
+            _run(
+                "osacompile", "-o", new_app, *(word for line in script.splitlines() for word in ("-e", line))
+            )
+            draw_icon(new_app / "Contents" / "Resources" / "pkn.icns")
+            file = new_app / "Contents" / "Info.plist"
             properties = plistlib.loads(file.read_bytes()) | _PROPERTIES
             # It names the applet's stock picture, which would win.
             properties.pop("CFBundleIconName", None)
             file.write_bytes(plistlib.dumps(properties))
             # The changes broke the signature. codesign refuses files with Finder's attributes.
-            _run("xattr", "-cr", made)
-            _run("codesign", "--force", "--sign", "-", made)
+            _run("xattr", "-cr", new_app)
+            _run("codesign", "--force", "--sign", "-", new_app)
             self.remove()
-            made.rename(self._app)
+            new_app.rename(self._app)
         with suppress(OSError):  # Finder also registers it, only later.
-            _run(_REGISTER, "-f", self._app)
+            _run(_LSREGISTER, "-f", self._app)
 
     def remove(self) -> None:
         if self._app.exists():
             with suppress(OSError):
-                _run(_REGISTER, "-u", self._app)
+                _run(_LSREGISTER, "-u", self._app)
             shutil.rmtree(self._app)
 
 
 def _run(*command: str | Path) -> None:
-    done = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", check=False)
-    if done.returncode:
-        raise OSError(0, done.stderr.strip() or f"status {done.returncode}", command[0])
+    process = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", check=False)
+    if process.returncode:
+        raise OSError(0, process.stderr.strip() or f"status {process.returncode}", command[0])

@@ -11,11 +11,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX, SUMMARY
-from pkn_system.icons.picture import draw
+from pkn_system.icons.picture import draw_icon
 
 _SIZES = (16, 32, 48, 128, 256)
 # With TryExec, menus hide the entry of a program that was deleted.
-_ENTRY = f"""\
+_ENTRY_TEMPLATE = f"""\
 [Desktop Entry]
 Type=Application
 Name=pkn
@@ -29,7 +29,7 @@ Terminal=false
 StartupNotify=false
 MimeType={INVITATION_MEDIA_TYPE};
 """
-_TYPE = f"""\
+_MIME_TYPE_XML = f"""\
 <?xml version="1.0" encoding="UTF-8"?>
 <mime-info xmlns="http://www.freedesktop.org/standards/shared-mime-info">
   <mime-type type="{INVITATION_MEDIA_TYPE}">
@@ -43,23 +43,25 @@ _TYPE = f"""\
 
 class DesktopEntry:
     def __init__(self) -> None:
-        self._data = Path(os.environ.get("XDG_DATA_HOME") or Path.home() / ".local" / "share")
-        self._entry = self._data / "applications" / "pkn.desktop"
-        self._type = self._data / "mime" / "packages" / "pkn.xml"
-        self._theme = self._data / "icons" / "hicolor"
-        self._pictures = {size: self._theme / f"{size}x{size}" / "apps" / "pkn.png" for size in _SIZES}
+        self._data_folder = Path(os.environ.get("XDG_DATA_HOME") or Path.home() / ".local" / "share")
+        self._entry_file = self._data_folder / "applications" / "pkn.desktop"
+        self._mime_type_file = self._data_folder / "mime" / "packages" / "pkn.xml"
+        self._theme_folder = self._data_folder / "icons" / "hicolor"
+        self._pictures = {size: self._theme_folder / f"{size}x{size}" / "apps" / "pkn.png" for size in _SIZES}
 
     def install(self, command: Sequence[str]) -> None:
         for size, file in self._pictures.items():
-            draw(file, size)
-        entry = _ENTRY.format(program=_escaped(command[0]), command=_escaped(_command_line(command)))
-        for file, text in ((self._type, _TYPE), (self._entry, entry)):
+            draw_icon(file, size)
+        entry = _ENTRY_TEMPLATE.format(
+            program=_escape_value(command[0]), command=_escape_value(_command_line(command))
+        )
+        for file, text in ((self._mime_type_file, _MIME_TYPE_XML), (self._entry_file, entry)):
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text, "utf-8", "surrogateescape")
         self._renew_caches()
 
     def remove(self) -> None:
-        for file in (self._entry, self._type, *self._pictures.values()):
+        for file in (self._entry_file, self._mime_type_file, *self._pictures.values()):
             file.unlink(missing_ok=True)
         for picture in self._pictures.values():
             with suppress(OSError):  # Other programs have icons there.
@@ -68,28 +70,28 @@ class DesktopEntry:
         self._renew_caches()
 
     def _renew_caches(self) -> None:
-        if self._theme.is_dir():
-            os.utime(self._theme)
+        if self._theme_folder.is_dir():
+            os.utime(self._theme_folder)
         for program, folder in (
             ("update-mime-database", "mime"),
             ("update-desktop-database", "applications"),
         ):
             # A machine without the program has no such cache. Its complaints are about others' files.
             if shutil.which(program):
-                subprocess.run([program, self._data / folder], capture_output=True, check=False)
+                subprocess.run([program, self._data_folder / folder], capture_output=True, check=False)
 
 
 def _command_line(command: Sequence[str]) -> str:
     if re.search("[%=]", command[0]):
         # The specification forbids = in the program's path, and GLib looks for it before it reads %%.
         command = ["/bin/sh", "-c", 'exec "$0" "$@"', *command]
-    return " ".join(map(_quoted, command)).replace("%", "%%")
+    return " ".join(map(_quote_word, command)).replace("%", "%%")
 
 
-def _quoted(word: str) -> str:
+def _quote_word(word: str) -> str:
     # Only where it is needed, since xdg-open's own parser knows no quotes.
     return word if re.fullmatch(r"[\w/.@+-]+", word) else '"' + re.sub(r'["`$\\]', r"\\\g<0>", word) + '"'
 
 
-def _escaped(value: str) -> str:
+def _escape_value(value: str) -> str:
     return value.replace("\\", r"\\").replace("\n", r"\n").replace("\r", r"\r").replace("\t", r"\t")

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from PIL import Image, ImageDraw
 
-_ACCENT = "#8a1c5c"
-_CELLS = 16
+_ACCENT_COLOUR = "#8a1c5c"
+_GRID_CELLS = 16
 """Edges lie on this grid, so the smallest size is sharp."""
 _BARS = ((3, 3, 5, 13), (7, 5, 9, 11), (11, 6, 13, 10))
 _CELL_PIXELS = 64
@@ -15,17 +15,17 @@ _MAC_MARGIN_PIXELS = 124
 """A Mac's tiles fill four fifths of their picture."""
 
 
-def draw(file: Path, pixels: int = 256) -> None:
+def draw_icon(file: Path, pixels: int = 256) -> None:
     """Write a .png of one size, or an .ico or .icns with all sizes."""
-    side = _CELLS * _CELL_PIXELS
+    side = _GRID_CELLS * _CELL_PIXELS
     tile = Image.new("RGBA", (side, side))
     pen = ImageDraw.Draw(tile)
-    pen.rounded_rectangle((0, 0, side - 1, side - 1), 3.5 * _CELL_PIXELS, _ACCENT)
+    pen.rounded_rectangle((0, 0, side - 1, side - 1), 3.5 * _CELL_PIXELS, _ACCENT_COLOUR)
     for bar in _BARS:
         pen.rounded_rectangle([edge * _CELL_PIXELS for edge in bar], _CELL_PIXELS, "white")
     file.parent.mkdir(parents=True, exist_ok=True)
     if file.suffix == ".icns":
-        near, far = -_MAC_MARGIN_PIXELS, side + _MAC_MARGIN_PIXELS
-        tile.crop((near, near, far, far)).save(file)
+        start, end = -_MAC_MARGIN_PIXELS, side + _MAC_MARGIN_PIXELS
+        tile.crop((start, start, end, end)).save(file)
     else:
         tile.resize((pixels, pixels), Image.Resampling.BOX).save(file)

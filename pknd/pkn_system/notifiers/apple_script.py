@@ -30,11 +30,11 @@ class ScriptNotifier(Notifier):
 
 def _run(*command: str) -> str:
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, timeout=ANSWER_SECONDS, check=False
         )
     except subprocess.TimeoutExpired:
         raise TimeoutError(f"{command[0]} did not answer") from None
-    if done.returncode:
-        raise OSError(f"{command[0]} ended with status {done.returncode}")
-    return done.stdout.decode("utf-8", "replace").strip()
+    if process.returncode:
+        raise OSError(f"{command[0]} ended with status {process.returncode}")
+    return process.stdout.decode("utf-8", "replace").strip()

@@ -36,6 +36,6 @@ class Notifier(ABC):
 
 
 def _run_browser(address: str) -> None:
-    nothing = subprocess.DEVNULL
+    devnull = subprocess.DEVNULL
     command = (sys.executable, "-I", "-m", "webbrowser", "-t", address)
-    subprocess.call(command, stdin=nothing, stdout=nothing, stderr=nothing, start_new_session=True)
+    subprocess.call(command, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True)

@@ -18,12 +18,12 @@ from jeepney.wrappers import unwrap_msg
 
 from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
 
-_NAME = "org.freedesktop.Notifications"
-_SERVICE = DBusAddress("/org/freedesktop/Notifications", _NAME, _NAME)
+_BUS_NAME = "org.freedesktop.Notifications"
+_SERVICE = DBusAddress("/org/freedesktop/Notifications", _BUS_NAME, _BUS_NAME)
 _PORTAL = DBusAddress(
     "/org/freedesktop/portal/desktop", "org.freedesktop.portal.Desktop", "org.freedesktop.portal.OpenURI"
 )
-_CLICKS = MatchRule(type="signal", interface=_NAME, member="ActionInvoked")
+_CLICK_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
 _MAX_CLICKABLE = 100
 """Desktops keep fewer notifications of one program."""
 
@@ -31,9 +31,9 @@ _MAX_CLICKABLE = 100
 class BusNotifier(Notifier):
     def __init__(self) -> None:
         self._router: DBusRouter | None = None
-        self._opened = AsyncExitStack()
+        self._exit_stack = AsyncExitStack()
         self._capabilities: list[str] = []
-        self._on_click: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MAX_CLICKABLE)
+        self._click_handlers: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MAX_CLICKABLE)
         """By service and number, since a restarted service counts from 1 again."""
 
     async def connect(self) -> None:
@@ -50,7 +50,7 @@ class BusNotifier(Notifier):
         actions = ["default", "Open"] if "actions" in self._capabilities else []
         values = ("pkn", 0, "pkn", title, text, actions, {"desktop-entry": ("s", "pkn")}, -1)
         reply = await self._call(new_method_call(_SERVICE, "Notify", "susssasa{sv}i", values), "u")
-        self._on_click[_notification_of(reply)] = on_click
+        self._click_handlers[_notification_key(reply)] = on_click
 
     async def open_address(self, address: str) -> None:
         # A service of systemd may not know the display, and a browser that it starts would end with it.
@@ -62,29 +62,33 @@ class BusNotifier(Notifier):
 
     async def close(self) -> None:
         self._router = None
-        self._on_click.clear()
+        self._click_handlers.clear()
         with suppress(OSError):  # the bus has ended first
-            async with _bounded():
-                await self._opened.aclose()
+            async with _bus_timeout():
+                await self._exit_stack.aclose()
 
     async def _open(self) -> None:
-        async with _bounded():
-            connection = await self._opened.enter_async_context(await open_dbus_connection(_bus_address()))
-        self._router = router = await self._opened.enter_async_context(DBusRouter(connection))
-        clicks = self._opened.enter_context(router.filter(_CLICKS, bufsize=_MAX_CLICKABLE))
-        self._opened.callback(asyncio.create_task(self._follow(clicks)).cancel)
-        await self._call(message_bus.AddMatch(_CLICKS), "")
+        async with _bus_timeout():
+            connection = await self._exit_stack.enter_async_context(
+                await open_dbus_connection(_bus_address())
+            )
+        self._router = router = await self._exit_stack.enter_async_context(DBusRouter(connection))
+        clicks = self._exit_stack.enter_context(router.filter(_CLICK_RULE, bufsize=_MAX_CLICKABLE))
+        self._exit_stack.callback(asyncio.create_task(self._dispatch_clicks(clicks)).cancel)
+        await self._call(message_bus.AddMatch(_CLICK_RULE), "")
 
-    async def _follow(self, clicks: asyncio.Queue[Message]) -> None:
+    async def _dispatch_clicks(self, clicks: asyncio.Queue[Message]) -> None:
         while True:
             click = await clicks.get()
-            if _signature(click) == "us" and (on_click := self._on_click.pop(_notification_of(click), None)):
+            if _signature(click) == "us" and (
+                on_click := self._click_handlers.pop(_notification_key(click), None)
+            ):
                 on_click()
 
     async def _call(self, message: Message, signature: str) -> Message:
         if self._router is None:
             raise ConnectionError("the session bus is not connected")
-        async with _bounded():
+        async with _bus_timeout():
             reply = await self._router.send_and_get_reply(message)
             unwrap_msg(reply)
         if _signature(reply) != signature:
@@ -93,7 +97,7 @@ class BusNotifier(Notifier):
 
 
 @asynccontextmanager
-async def _bounded() -> AsyncIterator[None]:
+async def _bus_timeout() -> AsyncIterator[None]:
     """Limit the time, and raise jeepney's errors as OSError."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS):
@@ -121,5 +125,5 @@ def _signature(message: Message) -> str:
     return str(message.header.fields.get(HeaderFields.signature, ""))
 
 
-def _notification_of(message: Message) -> tuple[str, int]:
+def _notification_key(message: Message) -> tuple[str, int]:
     return message.header.fields.get(HeaderFields.sender), message.body[0]

@@ -24,12 +24,12 @@ from pkn_system.windows.errors import os_errors
 
 _gui: Any = win32gui
 """Its stubs refuse the tuples and tables that it takes."""
-_FROM_ICON = win32con.WM_APP
+_ICON_MESSAGE = win32con.WM_APP
 _BALLOON_CLICK = win32con.WM_USER + 5
 """NIN_BALLOONUSERCLICK."""
 _TITLE_UNITS, _BODY_UNITS = 63, 255
 """The room in NOTIFYICONDATA, in units of UTF-16."""
-_SHOWN_MS = 30_000
+_BALLOON_TIMEOUT_MS = 30_000
 
 
 class TrayNotifier(Notifier):
@@ -72,25 +72,29 @@ class TrayNotifier(Notifier):
     @os_errors()
     def _show(self, window: int, title: str, body: str) -> None:
         flags = _gui.NIF_ICON | _gui.NIF_MESSAGE | _gui.NIF_TIP
-        icon = (_FROM_ICON, self._picture, "pkn")
+        icon = (_ICON_MESSAGE, self._picture, "pkn")
         # Each time, since a restarted Explorer has forgotten the icon.
         with suppress(pywintypes.error):  # it is still there
             _gui.Shell_NotifyIcon(_gui.NIM_ADD, (window, 0, flags, *icon))
         # A balloon without a body is not shown.
-        balloon = (_clipped(body or " ", _BODY_UNITS), _SHOWN_MS, _clipped(title, _TITLE_UNITS))
+        balloon = (
+            _clip_utf16(body or " ", _BODY_UNITS),
+            _BALLOON_TIMEOUT_MS,
+            _clip_utf16(title, _TITLE_UNITS),
+        )
         _gui.Shell_NotifyIcon(_gui.NIM_MODIFY, (window, 0, flags | _gui.NIF_INFO, *icon, *balloon))
 
-    def _run_window(self, made: Future[int]) -> None:
+    def _run_window(self, window_future: Future[int]) -> None:
         """Make the hidden window that gets the icon's clicks. It ends with this thread."""
         try:
             with os_errors():
                 self._picture = _load_picture()
                 window = _gui.CreateWindow("STATIC", f"pkn {os.getpid()}", 0, 0, 0, 0, 0, 0, 0, 0, None)
-                _gui.SetWindowLong(window, win32con.GWL_WNDPROC, {_FROM_ICON: self._on_message})
+                _gui.SetWindowLong(window, win32con.GWL_WNDPROC, {_ICON_MESSAGE: self._on_message})
         except OSError as error:
-            made.set_exception(error)
+            window_future.set_exception(error)
         else:
-            made.set_result(window)
+            window_future.set_result(window)
             _gui.PumpMessages()
 
     def _on_message(self, window: int, message: int, icon: int, event: int) -> int:
@@ -108,6 +112,6 @@ def _load_picture() -> int:
         return int(_gui.LoadIcon(0, win32con.IDI_INFORMATION))
 
 
-def _clipped(text: str, units: int) -> str:
+def _clip_utf16(text: str, units: int) -> str:
     data = text.encode("utf-16-le")
     return text if len(data) <= 2 * units else data[: 2 * units - 2].decode("utf-16-le", "ignore") + "…"

@@ -29,11 +29,11 @@ _HOST = "127.0.0.1"
 _PROOF_HEADER = "Pkn-Proof"
 _SECRET_BYTES = 32
 _MAX_LINES = 32
-_LINE_BYTES = 64 * 1024
-_TURN_SECONDS = 0.25
+_MAX_LINE_BYTES = 64 * 1024
+_POLL_SECONDS = 0.25
 
 
-class Address(NamedTuple):
+class ControlAddress(NamedTuple):
     pid: int
     port: int
     token: str
@@ -52,16 +52,18 @@ class LoopbackListener(ControlListener):
             self.socket.listen()
             files.delete(path)
             with open(path, "x", encoding="ascii", opener=files.open_descriptor) as file:
-                json.dump(Address(os.getpid(), self.socket.getsockname()[1], token, proof)._asdict(), file)
+                json.dump(
+                    ControlAddress(os.getpid(), self.socket.getsockname()[1], token, proof)._asdict(), file
+                )
             on_failure.pop_all()
 
     def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
-        given = headers.get("Authorization", "")
-        if not (given.isascii() and hmac.compare_digest(given, self._authorization)):
+        authorization = headers.get("Authorization", "")
+        if not (authorization.isascii() and hmac.compare_digest(authorization, self._authorization)):
             raise UnsafeSocket("the request lacks the token")
 
 
-class _Interruptible(socket.socket):
+class _InterruptibleSocket(socket.socket):
     """A socket whose reader stops waiting when another thread shuts it down, as on other systems."""
 
     _is_shut = False
@@ -70,20 +72,20 @@ class _Interruptible(socket.socket):
         self._is_shut = True
         super().shutdown(how)
 
-    def recv_into(self, *arguments: Any, **named: Any) -> int:
-        seconds, began = self.gettimeout(), time.monotonic()
-        while not select.select([self], [], [], _TURN_SECONDS)[0]:
+    def recv_into(self, *arguments: Any, **keywords: Any) -> int:
+        seconds, started_at = self.gettimeout(), time.monotonic()
+        while not select.select([self], [], [], _POLL_SECONDS)[0]:
             if self._is_shut:
                 return 0
-            if seconds is not None and time.monotonic() - began > seconds:
+            if seconds is not None and time.monotonic() - started_at > seconds:
                 raise TimeoutError("timed out")
-        return super().recv_into(*arguments, **named)
+        return super().recv_into(*arguments, **keywords)
 
 
-def read_address(path: Path, privacy: Privacy) -> Address:
+def read_address(path: Path, privacy: Privacy) -> ControlAddress:
     try:
-        written = json.loads(path.read_bytes())
-        address = Address(*(written[name] for name in Address._fields))
+        fields = json.loads(path.read_bytes())
+        address = ControlAddress(*(fields[name] for name in ControlAddress._fields))
     except (ValueError, KeyError, TypeError) as error:
         raise ConnectionRefusedError("the daemon has not written its address yet") from error
     if not privacy.is_private(path):
@@ -91,17 +93,17 @@ def read_address(path: Path, privacy: Privacy) -> Address:
     return address
 
 
-def connect(address: Address, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
+def connect(address: ControlAddress, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
     authorization = f"Bearer {address.token}"
     with ExitStack() as on_failure:
-        connection = on_failure.enter_context(_Interruptible())
+        connection = on_failure.enter_context(_InterruptibleSocket())
         connection.settimeout(seconds)
         connection.connect((_HOST, address.port))
         connection.sendall(
             f"HEAD /v1/ HTTP/1.1\r\nHost: pkn\r\nAuthorization: {authorization}\r\n\r\n".encode()
         )
         with connection.makefile("rb") as reply:
-            head = list(takewhile(bool, (reply.readline(_LINE_BYTES).strip() for _ in range(_MAX_LINES))))
+            head = list(takewhile(bool, (reply.readline(_MAX_LINE_BYTES).strip() for _ in range(_MAX_LINES))))
         if not any(hmac.compare_digest(line, f"{_PROOF_HEADER}: {address.proof}".encode()) for line in head):
             raise ConnectionRefusedError("another program has the port")
         on_failure.pop_all()

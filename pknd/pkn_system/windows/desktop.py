@@ -19,7 +19,7 @@ import msvcrt
 import pywintypes
 import win32console
 
-from pkn_system.interface import Desktop, Icon, Manager
+from pkn_system.interface import Desktop, Icon, ServiceManager
 from pkn_system.windows.errors import os_errors
 
 if TYPE_CHECKING:
@@ -33,10 +33,10 @@ class WindowsDesktop(Desktop):
     # `more` reads by the console's old code page.
     has_pager = False
 
-    def login_item(self, name: str) -> Manager:
-        from pkn_system.windows.startup import Startup
+    def login_item(self, name: str) -> ServiceManager:
+        from pkn_system.windows.startup import StartupShortcut
 
-        return Startup(name)
+        return StartupShortcut(name)
 
     def icon(self) -> Icon:
         from pkn_system.windows.start_menu import StartMenu
@@ -80,7 +80,7 @@ class WindowsDesktop(Desktop):
 
         return TrayNotifier()
 
-    def shell_word(self, text: str) -> str:
+    def shell_quote(self, text: str) -> str:
         if re.fullmatch(r"[\w+=:./\\-]+", text):
             return text
         if not re.search(r'[$`"“”„]|\\$', text):
@@ -88,7 +88,7 @@ class WindowsDesktop(Desktop):
         # No quoting of these suits cmd.exe too. This is PowerShell's.
         return "'" + re.sub("['‘’‚‛]", r"\g<0>\g<0>", text) + "'"
 
-    def usual_editor(self) -> str:
+    def default_editor(self) -> str:
         return "notepad"
 
     def run_editor(self, editor: str, path: Path) -> int:
@@ -104,12 +104,12 @@ class WindowsDesktop(Desktop):
             # The shell finds `code.cmd`, and expands variables.
             return subprocess.call(f'{program} "{path}"', shell=True, **streams)  # noqa: S602 - the user's own setting
 
-    def typed_paths(self, word: str) -> list[str]:
+    def expand_paths(self, word: str) -> list[str]:
         if re.match(r"~([/\\]|$)", word):
             word = str(Path(word).expanduser())
         # Brackets are common in names, and no wildcard here.
-        found = glob.glob(word.replace("[", "[[]")) if re.search(r"[*?]", word) else []  # noqa: PTH207
-        return sorted(found) or [word]
+        matches = glob.glob(word.replace("[", "[[]")) if re.search(r"[*?]", word) else []  # noqa: PTH207
+        return sorted(matches) or [word]
 
     def mark_as_downloaded(self, path: Path) -> None:
         # Zone 3 is the internet. The path is absolute, or a name of one letter would be a drive.

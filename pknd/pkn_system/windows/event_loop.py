@@ -13,7 +13,7 @@ assert sys.platform == "win32"
 
 _MAX_SOCKETS = 512
 """FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
-_TURN_SECONDS = 0.01
+_POLL_SECONDS = 0.01
 
 
 class EventLoop(asyncio.SelectorEventLoop):
@@ -38,13 +38,15 @@ class _WideSelector(selectors.SelectSelector):
         if len(self.get_map()) <= _MAX_SOCKETS:
             return super().select(timeout)
         keys = list(self.get_map().values())
-        first, *others = (keys[at : at + _MAX_SOCKETS] for at in range(0, len(keys), _MAX_SOCKETS))
-        ready = [one for group in others for one in _ready(group, 0)]
-        seconds = _TURN_SECONDS if timeout is None else min(max(timeout, 0), _TURN_SECONDS)
-        return [*ready, *_ready(first, 0 if ready else seconds)]
+        first, *others = (keys[start : start + _MAX_SOCKETS] for start in range(0, len(keys), _MAX_SOCKETS))
+        ready = [key_and_events for group in others for key_and_events in _select_ready(group, 0)]
+        seconds = _POLL_SECONDS if timeout is None else min(max(timeout, 0), _POLL_SECONDS)
+        return [*ready, *_select_ready(first, 0 if ready else seconds)]
 
 
-def _ready(keys: list[selectors.SelectorKey], seconds: float) -> Iterable[tuple[selectors.SelectorKey, int]]:
+def _select_ready(
+    keys: list[selectors.SelectorKey], seconds: float
+) -> Iterable[tuple[selectors.SelectorKey, int]]:
     readers = [key.fd for key in keys if key.events & selectors.EVENT_READ]
     writers = [key.fd for key in keys if key.events & selectors.EVENT_WRITE]
     readable, writable, failed = map(set, select.select(readers, writers, writers, seconds))

@@ -21,29 +21,29 @@ import msvcrt
 import win32file
 import winerror
 
-from pkn_system.interface import Files, Mark
+from pkn_system.interface import EntryMark, Files
 from pkn_system.windows.errors import os_errors
-from pkn_system.windows.privacy import private_file
+from pkn_system.windows.privacy import private_file_attributes
 
-_SHARED = win32file.FILE_SHARE_READ | win32file.FILE_SHARE_WRITE | win32file.FILE_SHARE_DELETE
-_ACCESS = {
+_SHARE_MODE = win32file.FILE_SHARE_READ | win32file.FILE_SHARE_WRITE | win32file.FILE_SHARE_DELETE
+_ACCESS_MODES = {
     os.O_RDONLY: win32file.GENERIC_READ,
     os.O_WRONLY: win32file.GENERIC_WRITE | 0x80,  # FILE_READ_ATTRIBUTES, for fstat
     os.O_RDWR: win32file.GENERIC_READ | win32file.GENERIC_WRITE,
 }
-_CREATION = {
+_CREATION_MODES = {
     0: win32file.OPEN_EXISTING,
     os.O_CREAT: win32file.OPEN_ALWAYS,
     os.O_CREAT | os.O_EXCL: win32file.CREATE_NEW,
     os.O_CREAT | os.O_TRUNC: win32file.CREATE_ALWAYS,
 }
-_IN_THE_CLOUD = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
+_CLOUD_ATTRIBUTES = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
 """With FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive sets."""
-_LOCKED_BYTE = 1 << 30
+_LOCK_OFFSET = 1 << 30
 """Far behind the content, since others cannot read locked bytes."""
-_PAUSE_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
+_RETRY_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 """Virus scanners and the search index hold a new file open for a moment."""
-_NO_FOLDER_SYNC = frozenset(
+_NO_FOLDER_SYNC_ERRORS = frozenset(
     {
         winerror.ERROR_ACCESS_DENIED,
         winerror.ERROR_INVALID_FUNCTION,
@@ -52,61 +52,61 @@ _NO_FOLDER_SYNC = frozenset(
         winerror.ERROR_SHARING_VIOLATION,
     }
 )
-_DEVICE = r"(?i)(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)"
-_POSITIONS = tuple(threading.Lock() for _ in range(256))
+_DEVICE_NAME_PATTERN = r"(?i)(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)"
+_POSITION_LOCKS = tuple(threading.Lock() for _ in range(256))
 
 
 class WindowsFiles(Files):
     # A watched folder would also keep the user from renaming those above it.
-    watches_trees = True
+    has_recursive_watches = True
 
     def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
         if not follow_link and Path(path).is_symlink():
             raise OSError(errno.ELOOP, "Is a link", str(path))
-        return msvcrt.open_osfhandle(_handle(path, flags).Detach(), flags & os.O_APPEND | os.O_NOINHERIT)
+        return msvcrt.open_osfhandle(_open_handle(path, flags).Detach(), flags & os.O_APPEND | os.O_NOINHERIT)
 
     def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
-        with _position(descriptor, offset):
+        with _at_offset(descriptor, offset):
             return os.read(descriptor, count)
 
     def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
-        with _position(descriptor, offset):
+        with _at_offset(descriptor, offset):
             return os.write(descriptor, data)
 
     def lock_file(self, descriptor: int) -> None:
         try:
-            with _position(descriptor, _LOCKED_BYTE):
+            with _at_offset(descriptor, _LOCK_OFFSET):
                 msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
         except PermissionError as error:
             raise BlockingIOError(errno.EAGAIN, "The file is locked") from error
 
     def sync_path(self, path: Path) -> None:
         def flush() -> None:
-            with closing(_handle(path, os.O_WRONLY)) as handle, os_errors(path):
+            with closing(_open_handle(path, os.O_WRONLY)) as handle, os_errors(path):
                 win32file.FlushFileBuffers(handle)
 
         if not path.is_dir():
-            _patiently(flush)
+            _retry_if_denied(flush)
             return
         try:
             flush()
         except OSError as error:
             # Network drives flush no folder. `rename` has written its names through.
-            if error.winerror not in _NO_FOLDER_SYNC:
+            if error.winerror not in _NO_FOLDER_SYNC_ERRORS:
                 raise
 
     def rename(self, source: Path, target: Path) -> None:
         @os_errors(target)
         def move() -> None:
             flags = win32file.MOVEFILE_REPLACE_EXISTING | win32file.MOVEFILE_WRITE_THROUGH
-            win32file.MoveFileExW(_any_length(source), _any_length(target), flags)
+            win32file.MoveFileExW(_extended_path(source), _extended_path(target), flags)
 
         # Audit hooks see it as they see Python's own.
         sys.audit("os.rename", source, target, -1, -1)
-        _patiently(move)
+        _retry_if_denied(move)
 
     def delete(self, path: Path) -> None:
-        _patiently(lambda: path.unlink(missing_ok=True))
+        _retry_if_denied(lambda: path.unlink(missing_ok=True))
 
     def real_name(self, folder: Path, name: str) -> str:
         real = self.real_folder(folder / name).name
@@ -114,64 +114,64 @@ class WindowsFiles(Files):
 
     def allowed_name(self, name: str) -> str:
         name = re.sub(r'[<>:"|?*]', "-", name).rstrip(". ")
-        return f"_{name}" if re.match(_DEVICE, name) else name
+        return f"_{name}" if re.match(_DEVICE_NAME_PATTERN, name) else name
 
     def long_path(self, folder: Path) -> Path:
-        return Path(_any_length(folder))
+        return Path(_extended_path(folder))
 
-    def mark_of(self, entry: os.DirEntry[str]) -> Mark | None:
-        about = entry.stat(follow_symlinks=False)
-        if about.st_reparse_tag in (stat.IO_REPARSE_TAG_SYMLINK, stat.IO_REPARSE_TAG_MOUNT_POINT):
+    def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
+        file_stat = entry.stat(follow_symlinks=False)
+        if file_stat.st_reparse_tag in (stat.IO_REPARSE_TAG_SYMLINK, stat.IO_REPARSE_TAG_MOUNT_POINT):
             return "link"
-        if about.st_file_attributes & _IN_THE_CLOUD and entry.is_file():
+        if file_stat.st_file_attributes & _CLOUD_ATTRIBUTES and entry.is_file():
             return "cloud"
-        return "hidden" if about.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN else None
+        return "hidden" if file_stat.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN else None
 
-    def birth_time(self, path: Path | str, about: os.stat_result) -> int | None:
+    def birth_time(self, path: Path | str, file_stat: os.stat_result) -> int | None:
         # Python 3.11 has it under the other name.
-        return getattr(about, "st_birthtime_ns", about.st_ctime_ns)
+        return getattr(file_stat, "st_birthtime_ns", file_stat.st_ctime_ns)
 
-    def silent_volume(self, path: Path) -> str | None:
+    def remote_volume_type(self, path: Path) -> str | None:
         return "network" if win32file.GetDriveTypeW(path.anchor) == win32file.DRIVE_REMOTE else None
 
 
-def _handle(path: Path | str, flags: int) -> Any:
+def _open_handle(path: Path | str, flags: int) -> Any:
     """Open a file or folder. Python's own `open` would keep Word from saving it, and us from erasing it."""
     with os_errors(path):
         return win32file.CreateFileW(
-            _any_length(path),
-            _ACCESS[flags & (os.O_WRONLY | os.O_RDWR)],
-            _SHARED,
-            private_file(),
-            _CREATION[flags & (os.O_CREAT | os.O_EXCL | os.O_TRUNC)],
+            _extended_path(path),
+            _ACCESS_MODES[flags & (os.O_WRONLY | os.O_RDWR)],
+            _SHARE_MODE,
+            private_file_attributes(),
+            _CREATION_MODES[flags & (os.O_CREAT | os.O_EXCL | os.O_TRUNC)],
             win32file.FILE_FLAG_BACKUP_SEMANTICS,
             None,
         )
 
 
-def _any_length(path: Path | str) -> str:
+def _extended_path(path: Path | str) -> str:
     """Spell a path so that it may be longer than 260 characters."""
-    whole = os.path.abspath(path)  # noqa: PTH100 - such a path may hold no ".."
-    if whole.startswith(("\\\\?\\", "\\\\.\\")):
-        return whole
-    return f"\\\\?\\UNC{whole[1:]}" if whole.startswith("\\\\") else f"\\\\?\\{whole}"
+    absolute = os.path.abspath(path)  # noqa: PTH100 - such a path may hold no ".."
+    if absolute.startswith(("\\\\?\\", "\\\\.\\")):
+        return absolute
+    return f"\\\\?\\UNC{absolute[1:]}" if absolute.startswith("\\\\") else f"\\\\?\\{absolute}"
 
 
 @contextmanager
-def _position(descriptor: int, offset: int) -> Iterator[None]:
-    with _POSITIONS[descriptor % len(_POSITIONS)]:
-        before = os.lseek(descriptor, 0, os.SEEK_CUR)
+def _at_offset(descriptor: int, offset: int) -> Iterator[None]:
+    with _POSITION_LOCKS[descriptor % len(_POSITION_LOCKS)]:
+        old_offset = os.lseek(descriptor, 0, os.SEEK_CUR)
         os.lseek(descriptor, offset, os.SEEK_SET)
         try:
             yield
         finally:
-            os.lseek(descriptor, before, os.SEEK_SET)
+            os.lseek(descriptor, old_offset, os.SEEK_SET)
 
 
-def _patiently(act: Callable[[], None]) -> None:
-    for seconds in _PAUSE_SECONDS:
+def _retry_if_denied(operation: Callable[[], None]) -> None:
+    for seconds in _RETRY_SECONDS:
         try:
-            return act()
+            return operation()
         except PermissionError:
             time.sleep(seconds)
-    return act()
+    return operation()

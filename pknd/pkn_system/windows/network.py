@@ -21,7 +21,7 @@ from pkn_system.windows import control
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
-_FIREWALL = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
+_FIREWALL_KEY = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
 
 
 class WindowsNetwork(Files, Privacy, Processes, Network):
@@ -47,15 +47,17 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
 
     def gateway(self) -> str | None:
-        from pkn_system.gateways import gateway_of_windows, printed_by
+        from pkn_system.gateways import command_output, gateway_of_windows
 
-        return gateway_of_windows(printed_by(f"{win32api.GetSystemDirectory()}\\route.exe", "print", "-4"))
+        return gateway_of_windows(
+            command_output(f"{win32api.GetSystemDirectory()}\\route.exe", "print", "-4")
+        )
 
     def firewalls(self, root: Path) -> Iterator[str]:
         for profile in ("StandardProfile", "DomainProfile", "PublicProfile"):
             with (
                 suppress(OSError),
-                winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, f"{_FIREWALL}\\{profile}") as key,
+                winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, f"{_FIREWALL_KEY}\\{profile}") as key,
             ):
                 if winreg.QueryValueEx(key, "EnableFirewall")[0]:
                     yield "Windows"

@@ -17,41 +17,44 @@ from pkn_system.interface import Privacy
 from pkn_system.windows.errors import os_errors
 
 _ADMINISTRATORS = "S-1-5-32-544"
-_HARMLESS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
+_TRUSTED_SIDS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
 """With the system itself, and two placeholders for the owner."""
 _LABEL_INFORMATION = 0x10
 _NO_READ_UP = 0x2
-_CLOSED_TO_CONFINED = "S:(ML;OICI;NWNR;;;ME)"
+_MEDIUM_INTEGRITY_SDDL = "S:(ML;OICI;NWNR;;;ME)"
 """A process below medium integrity may neither write nor read."""
 
 
 class WindowsPrivacy(Privacy):
     # Its rights name this machine's user, whom neither of them knows.
-    private_files_travel = False
+    private_files_are_portable = False
 
     def user_id(self) -> str:
-        return _user()
+        return _user_sid()
 
     def is_own(self, path: Path) -> bool:
-        owner = _security_of(path).GetSecurityDescriptorOwner()
+        owner = _security_descriptor(path).GetSecurityDescriptorOwner()
         # What a user makes "as administrator" belongs to that group.
-        return owner is not None and win32security.ConvertSidToStringSid(owner) in (_user(), _ADMINISTRATORS)
+        return owner is not None and win32security.ConvertSidToStringSid(owner) in (
+            _user_sid(),
+            _ADMINISTRATORS,
+        )
 
     def is_private(self, path: Path) -> bool:
-        rights = _security_of(path).GetSecurityDescriptorDacl()
+        rights = _security_descriptor(path).GetSecurityDescriptorDacl()
         if rights is None or not self.is_own(path):
             return False
         allowed = {
-            win32security.ConvertSidToStringSid(who)
-            for (kind, _), *_, who in map(rights.GetAce, range(rights.GetAceCount()))
+            win32security.ConvertSidToStringSid(sid)
+            for (kind, _), *_, sid in map(rights.GetAce, range(rights.GetAceCount()))
             if kind != win32security.ACCESS_DENIED_ACE_TYPE
         }
-        return allowed <= {_user(), *_HARMLESS}
+        return allowed <= {_user_sid(), *_TRUSTED_SIDS}
 
     def make_private(self, folder: Path) -> None:
-        wanted = _parsed(f"O:{_user()}{_user_alone('OICI')}{_CLOSED_TO_CONFINED}")
+        descriptor = _parse_sddl(f"O:{_user_sid()}{_private_dacl('OICI')}{_MEDIUM_INTEGRITY_SDDL}")
         rights = win32security.DACL_SECURITY_INFORMATION | win32security.PROTECTED_DACL_SECURITY_INFORMATION
-        lists = wanted.GetSecurityDescriptorDacl(), wanted.GetSecurityDescriptorSacl()
+        acls = descriptor.GetSecurityDescriptorDacl(), descriptor.GetSecurityDescriptorSacl()
         with os_errors(folder):
             # Setting owner and label needs a right that the first turn gives.
             for part in (rights, win32security.OWNER_SECURITY_INFORMATION | _LABEL_INFORMATION):
@@ -59,15 +62,17 @@ class WindowsPrivacy(Privacy):
                     str(folder),
                     win32security.SE_FILE_OBJECT,
                     part,
-                    wanted.GetSecurityDescriptorOwner(),
+                    descriptor.GetSecurityDescriptorOwner(),
                     None,
-                    *lists,
+                    *acls,
                 )
 
-    def close_to_confined(self, folder: Path) -> None:
-        label = _security_of(folder).GetSecurityDescriptorSacl()
+    def close_to_sandbox(self, folder: Path) -> None:
+        label = _security_descriptor(folder).GetSecurityDescriptorSacl()
         # Only if needed, because setting it visits every file below.
-        if label is None or not any(label.GetAce(at)[1] & _NO_READ_UP for at in range(label.GetAceCount())):
+        if label is None or not any(
+            label.GetAce(index)[1] & _NO_READ_UP for index in range(label.GetAceCount())
+        ):
             self.make_private(folder)
 
     def privacy_command(self, file: Path) -> str:
@@ -75,25 +80,25 @@ class WindowsPrivacy(Privacy):
 
 
 @cache
-def private_file() -> Any:
+def private_file_attributes() -> Any:
     """Return the security attributes of a new file that is for the user alone."""
     attributes = pywintypes.SECURITY_ATTRIBUTES()
-    attributes.SECURITY_DESCRIPTOR = _parsed(f"O:{_user()}{_user_alone('')}")
+    attributes.SECURITY_DESCRIPTOR = _parse_sddl(f"O:{_user_sid()}{_private_dacl('')}")
     attributes.bInheritHandle = False
     return attributes
 
 
-def _user_alone(inheritance: str) -> str:
-    return "D:P" + "".join(f"(A;{inheritance};FA;;;{who})" for who in (_user(), "SY", "BA"))
+def _private_dacl(inheritance: str) -> str:
+    return "D:P" + "".join(f"(A;{inheritance};FA;;;{sid})" for sid in (_user_sid(), "SY", "BA"))
 
 
-def _parsed(sddl: str) -> Any:
+def _parse_sddl(sddl: str) -> Any:
     return win32security.ConvertStringSecurityDescriptorToSecurityDescriptor(
         sddl, win32security.SDDL_REVISION_1
     )
 
 
-def _security_of(path: Path) -> Any:
+def _security_descriptor(path: Path) -> Any:
     parts = win32security.OWNER_SECURITY_INFORMATION | win32security.DACL_SECURITY_INFORMATION
     parts |= _LABEL_INFORMATION
     with os_errors(path):
@@ -101,7 +106,7 @@ def _security_of(path: Path) -> Any:
 
 
 @cache
-def _user() -> str:
+def _user_sid() -> str:
     token = win32security.OpenProcessToken(win32api.GetCurrentProcess(), win32security.TOKEN_QUERY)
     user, _ = win32security.GetTokenInformation(token, win32security.TokenUser)
     return win32security.ConvertSidToStringSid(user)

@@ -37,7 +37,7 @@ class WindowsProcesses(Processes):
     # Not to a console process that has loaded user32.dll, as pywin32 does.
     announces_logout = False
 
-    def start_apart(
+    def start_detached(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:
         import subprocess
@@ -84,22 +84,22 @@ class WindowsProcesses(Processes):
         # The one class below this would starve beside any busy program.
         win32process.SetPriorityClass(win32api.GetCurrentProcess(), win32process.BELOW_NORMAL_PRIORITY_CLASS)
 
-    def restrain(self, pid: int, niceness: int, memory_bytes: int) -> None:
+    def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
         with suppress(pywintypes.error):
             process = win32api.OpenProcess(win32con.PROCESS_ALL_ACCESS, False, pid)
             win32process.SetPriorityClass(process, win32process.BELOW_NORMAL_PRIORITY_CLASS)
             # A package manager's command may only start the real program.
-            _limit(process, memory_bytes, processes=4)
+            _limit_by_job(process, memory_bytes, processes=4)
 
     @os_errors()
     def confine(self, memory_bytes: int) -> None:
         process = win32api.GetCurrentProcess()
-        _limit(process, memory_bytes, processes=1)
+        _limit_by_job(process, memory_bytes, processes=1)
         token = win32security.OpenProcessToken(process, win32security.TOKEN_ADJUST_DEFAULT)
         low = win32security.ConvertStringSidToSid(_LOW_INTEGRITY), win32security.SE_GROUP_INTEGRITY
         win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low)
 
-    def end_in_seconds(self, seconds: int) -> None:
+    def set_exit_timer(self, seconds: int) -> None:
         # Its thread needs no lock of the interpreter, which a library's loop may hold.
         if seconds:
             faulthandler.dump_traceback_later(seconds, exit=True)
@@ -107,7 +107,7 @@ class WindowsProcesses(Processes):
             faulthandler.cancel_dump_traceback_later()
 
 
-def _limit(process: int, memory_bytes: int, *, processes: int) -> None:
+def _limit_by_job(process: int, memory_bytes: int, *, processes: int) -> None:
     job: Any = win32job.CreateJobObject(None, "")  # type: ignore[func-returns-value]
     limits = win32job.QueryInformationJobObject(job, win32job.JobObjectExtendedLimitInformation)
     limits["ProcessMemoryLimit"] = memory_bytes

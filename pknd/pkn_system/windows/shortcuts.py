@@ -16,12 +16,12 @@ from win32com.shell import shell
 from pkn_system.icons import SUMMARY
 
 PYTHONW = str(Path(sys.executable).with_name("pythonw.exe"))
-PICTURE = Path(sys.prefix, "pkn.ico")
+ICON_FILE = Path(sys.prefix, "pkn.ico")
 _EVEN_IF_MISSING = 0x4000
 """CSIDL_FLAG_DONT_VERIFY."""
 
 
-def shortcut_in(folder: int, name: str) -> Path:
+def shortcut_path(folder: int, name: str) -> Path:
     """Return the path of a shortcut in the folder with a CSIDL."""
     return Path(shell.SHGetFolderPath(0, folder | _EVEN_IF_MISSING, 0, 0), f"{name}.lnk")
 
@@ -35,8 +35,8 @@ def write_shortcut(file: Path, arguments: Sequence[str]) -> None:
     link.SetArguments(subprocess.list2cmdline(arguments))
     link.SetWorkingDirectory(file.anchor)
     link.SetDescription(SUMMARY)
-    if PICTURE.exists():
-        link.SetIconLocation(str(PICTURE), 0)
+    if ICON_FILE.exists():
+        link.SetIconLocation(str(ICON_FILE), 0)
     try:
         link.QueryInterface(pythoncom.IID_IPersistFile).Save(str(file), True)
     except pythoncom.com_error as error:

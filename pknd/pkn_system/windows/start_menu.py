@@ -15,8 +15,8 @@ import winreg
 from win32com.shell import shellcon
 
 from pkn_system.icons import INVITATION_KIND, INVITATION_SUFFIX
-from pkn_system.icons.picture import draw
-from pkn_system.windows.shortcuts import PICTURE, PYTHONW, shortcut_in, write_shortcut
+from pkn_system.icons.picture import draw_icon
+from pkn_system.windows.shortcuts import ICON_FILE, PYTHONW, shortcut_path, write_shortcut
 
 _PROGRAM_ID = "pkn.Invitation"
 _SUFFIX_KEY = rf"Software\Classes\{INVITATION_SUFFIX}"
@@ -25,15 +25,15 @@ _TYPE_KEY = rf"Software\Classes\{_PROGRAM_ID}"
 
 class StartMenu:
     def __init__(self) -> None:
-        self._shortcut = shortcut_in(shellcon.CSIDL_PROGRAMS, "pkn")
+        self._shortcut = shortcut_path(shellcon.CSIDL_PROGRAMS, "pkn")
 
     def install(self, command: Sequence[str]) -> None:
-        draw(PICTURE)
+        draw_icon(ICON_FILE)
         write_shortcut(self._shortcut, command[1:])
         line = f'"{PYTHONW}" {subprocess.list2cmdline(command[1:])}'.replace("%", "%%")
         for path, name, value in (
             (_TYPE_KEY, "", INVITATION_KIND),
-            (rf"{_TYPE_KEY}\DefaultIcon", "", f"{PICTURE},0"),
+            (rf"{_TYPE_KEY}\DefaultIcon", "", f"{ICON_FILE},0"),
             # Or "Open with" would offer Python.
             (rf"{_TYPE_KEY}\shell\open", "FriendlyAppName", "pkn"),
             (rf"{_TYPE_KEY}\shell\open\command", "", f'{line} "%1"'),
@@ -41,15 +41,15 @@ class StartMenu:
         ):
             with winreg.CreateKey(winreg.HKEY_CURRENT_USER, path) as key:
                 winreg.SetValueEx(key, name, 0, winreg.REG_SZ, value)
-        _tell_explorer()
+        _notify_explorer()
 
     def remove(self) -> None:
         self._shortcut.unlink(missing_ok=True)
-        PICTURE.unlink(missing_ok=True)
+        ICON_FILE.unlink(missing_ok=True)
         for path in (_SUFFIX_KEY, _TYPE_KEY):
             with suppress(FileNotFoundError):
                 _delete_key(path)
-        _tell_explorer()
+        _notify_explorer()
 
 
 def _delete_key(path: str) -> None:
@@ -60,5 +60,5 @@ def _delete_key(path: str) -> None:
     winreg.DeleteKey(winreg.HKEY_CURRENT_USER, path)
 
 
-def _tell_explorer() -> None:
+def _notify_explorer() -> None:
     ctypes.windll.shell32.SHChangeNotify(shellcon.SHCNE_ASSOCCHANGED, shellcon.SHCNF_IDLIST, None, None)

@@ -14,12 +14,12 @@ assert sys.platform == "win32"
 
 from win32com.shell import shellcon
 
-from pkn_system.windows.shortcuts import shortcut_in, write_shortcut
+from pkn_system.windows.shortcuts import shortcut_path, write_shortcut
 
 
-class Startup:
+class StartupShortcut:
     def __init__(self, name: str) -> None:
-        self.file = shortcut_in(shellcon.CSIDL_STARTUP, name)
+        self.file = shortcut_path(shellcon.CSIDL_STARTUP, name)
 
     def install(self, command: Sequence[str], errors: Path) -> None:
         write_shortcut(self.file, ["-P", "-m", "pkn_system.windows.supervisor", str(errors), *command])

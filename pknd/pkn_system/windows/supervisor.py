@@ -9,23 +9,26 @@ from subprocess import DEVNULL
 
 from pkn_system import system
 
-_FINAL = (0, 75)
+_FINAL_STATUSES = (0, 75)
 """Exit statuses: it was asked to stop, or another daemon serves the home."""
 _MAX_FAILURES = 5
-_PAUSE_SECONDS = 5
-_SOUND_SECONDS = 60
+_RESTART_DELAY_SECONDS = 5
+_STABLE_RUN_SECONDS = 60
 """After so long a run, earlier failures count no more."""
 
 
-def supervise(errors: str, *command: str) -> None:
+def supervise(error_file: str, *command: str) -> None:
     failures = 0
     while failures < _MAX_FAILURES:
-        began = time.monotonic()
-        with Path(errors).open("ab") as file:
-            if system.start_apart(command, stdin=DEVNULL, stdout=DEVNULL, stderr=file).wait() in _FINAL:
+        started_at = time.monotonic()
+        with Path(error_file).open("ab") as file:
+            if (
+                system.start_detached(command, stdin=DEVNULL, stdout=DEVNULL, stderr=file).wait()
+                in _FINAL_STATUSES
+            ):
                 return
-        failures = 1 if time.monotonic() - began > _SOUND_SECONDS else failures + 1
-        time.sleep(_PAUSE_SECONDS)
+        failures = 1 if time.monotonic() - started_at > _STABLE_RUN_SECONDS else failures + 1
+        time.sleep(_RESTART_DELAY_SECONDS)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from pkn_system.command_lines import command_line
 
 PROGRAM = ContextVar("PROGRAM", default="pkn")
 """The way in which the user of this request calls `pkn`, perhaps with `--home`."""
-KNOWS_VERBS = ContextVar("KNOWS_VERBS", default=True)
+KNOWS_NEW_COMMANDS = ContextVar("KNOWS_NEW_COMMANDS", default=True)
 """False for a request of `pkn` 0.6.0 or earlier, which needs the old spellings."""
 _OLD_SPELLINGS = {
     "{pkn} move": "{pkn} edit",
@@ -29,7 +29,7 @@ _OLD_SPELLINGS = {
     "{pkn} erase": "{pkn} retract --erase",
     "{pkn} restart": "{pkn} down`, then `{pkn} up",
 }
-WORDS: Mapping[Step, str] = {
+STEP_TEXTS: Mapping[Step, str] = {
     Step.LIST_OWN_ITEMS: "`{pkn} list --mine` shows what you published",
     Step.FILTER_ITEMS: "`{pkn} list {filters}` lists all items that the filters match",
     Step.SEARCH: "`{pkn} query {words}` finds items by title and text",
@@ -99,29 +99,32 @@ WORDS: Mapping[Step, str] = {
     Step.REVIEW: "`{pkn} status --review` shows what waits, and resumes sharing",
     Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",
 }
-RECOGNISE_AGAIN = "pkn config recognise-again"
+RECOGNISE_AGAIN_COMMAND = "pkn config recognise-again"
 """For a file's problem, which is stored as text and so cannot carry a step."""
 
 _COMMAND = re.compile(r"`(\S+) ([^`]+)`")
-_FACT = re.compile(r"\{(\w+)\}")
-_PLAIN = frozenset((str, int, float, bool, type(None)))
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_SCALAR_TYPES = frozenset((str, int, float, bool, type(None)))
 """Exact types that hold no next step, as most values of a reply."""
 
 
-def in_words(text: str) -> str:
+def with_advice(text: str) -> str:
     """Put the next step of a sentence into words; a sentence without one stays as it is."""
     if not isinstance(text, Notice) or text.next_step is None:
         return text
-    return "; ".join(part for part in (str(text), _command(text.next_step)) if part)
+    return "; ".join(part for part in (str(text), _step_text(text.next_step)) if part)
 
 
-def all_in_words(value: Json) -> Json:
+def with_advice_in_json(value: Json) -> Json:
     """Put the next steps of all sentences in a JSON value into words."""
     if isinstance(value, str):
-        return in_words(value)
+        return with_advice(value)
     if isinstance(value, dict):
-        return {key: entry if type(entry) in _PLAIN else all_in_words(entry) for key, entry in value.items()}
-    return [all_in_words(entry) for entry in value] if isinstance(value, list) else value
+        return {
+            key: entry if type(entry) in _SCALAR_TYPES else with_advice_in_json(entry)
+            for key, entry in value.items()
+        }
+    return [with_advice_in_json(entry) for entry in value] if isinstance(value, list) else value
 
 
 def join_command(invitation: str) -> str:
@@ -129,23 +132,23 @@ def join_command(invitation: str) -> str:
     return f"pkn join {invitation}"
 
 
-def _command(next_step: NextStep) -> str:
-    words = WORDS[next_step.step]
-    for new, old in () if KNOWS_VERBS.get() else _OLD_SPELLINGS.items():
-        words = words.replace(new, old)
-    return _COMMAND.sub(lambda found: f"`{_written(found[1], found[2], next_step.facts)}`", words)
+def _step_text(next_step: NextStep) -> str:
+    text = STEP_TEXTS[next_step.step]
+    for new, old in () if KNOWS_NEW_COMMANDS.get() else _OLD_SPELLINGS.items():
+        text = text.replace(new, old)
+    return _COMMAND.sub(lambda match: f"`{_fill_command(match[1], match[2], next_step.facts)}`", text)
 
 
-def _written(program: str, pattern: str, facts: Mapping[str, str]) -> str:
-    """Write one command of `WORDS` with its facts."""
+def _fill_command(program: str, pattern: str, facts: Mapping[str, str]) -> str:
+    """Write one command of `STEP_TEXTS` with its facts."""
     if "{filters}" in pattern:
         options = list(_filter_options(facts))
         pattern = pattern.replace("{filters}", " ".join(f"--{name} {{}}" for name, _ in options))
         values = [value for _, value in options]
     else:
-        values = [facts[name] for name in _FACT.findall(pattern)]
-    programs = {"{pkn}": PROGRAM.get, "{installed}": _program, "pkn": lambda: "pkn"}
-    return f"{programs[program]()} {command_line(_FACT.sub('{}', pattern), *values)}"
+        values = [facts[name] for name in _PLACEHOLDER.findall(pattern)]
+    programs = {"{pkn}": PROGRAM.get, "{installed}": _installed_program, "pkn": lambda: "pkn"}
+    return f"{programs[program]()} {command_line(_PLACEHOLDER.sub('{}', pattern), *values)}"
 
 
 def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
@@ -155,10 +158,10 @@ def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
             yield name, word
 
 
-def _program() -> str:
+def _installed_program() -> str:
     """Find the command that was installed with this program; its name is enough where a shell finds it."""
-    beside = Path(sys.executable).with_name("pkn")
-    found = shutil.which("pkn")
-    if not beside.exists() or (found is not None and beside.samefile(found)):
+    installed = Path(sys.executable).with_name("pkn")
+    on_path = shutil.which("pkn")
+    if not installed.exists() or (on_path is not None and installed.samefile(on_path)):
         return "pkn"
-    return system.shell_word(str(beside))
+    return system.shell_quote(str(installed))

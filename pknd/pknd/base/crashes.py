@@ -17,20 +17,20 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_system.home import shows_unexpected_end
 from pknd.base import log
 
-_TOLD_SECONDS = 24 * 3600
+_ALERT_SECONDS = 24 * 3600
 """A daemon may run for months, and the user cannot dismiss an alert."""
 _alerts: list[Alert] = []
 
 
 @contextmanager
-def traced(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[None]:
+def trace_crashes(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[None]:
     """Report the last run's trace, and keep one for this run."""
     _alerts.clear()
     with ExitStack() as stack:
         # A full disk is no reason not to start.
         with suppress(OSError):
             if shows_unexpected_end(path):
-                _report(path.read_text("utf-8", "replace"))
+                _report_crash(path.read_text("utf-8", "replace"))
             faulthandler.enable(stack.enter_context(path.open("wb")))
             stack.callback(faulthandler.disable)
         stacks = ""
@@ -48,7 +48,7 @@ def traced(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[N
                     path.unlink()
 
 
-def _report(stacks: str) -> None:
+def _report_crash(stacks: str) -> None:
     # One event for each thread, or the limit of a field could cut off the one that failed.
     for part in stacks.strip().split("\n\n"):
         log.event("daemon.ended_unexpectedly", LogLevel.WARNING, traceback=part or None)
@@ -59,4 +59,6 @@ def _report(stacks: str) -> None:
 
 
 async def crash_alerts(uptime_s: float, now: int) -> list[Alert]:
-    return [replace(alert, since=now - int(uptime_s * 1000)) for alert in _alerts if uptime_s < _TOLD_SECONDS]
+    return [
+        replace(alert, since=now - int(uptime_s * 1000)) for alert in _alerts if uptime_s < _ALERT_SECONDS
+    ]

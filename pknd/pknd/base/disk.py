@@ -9,18 +9,18 @@ from pathlib import Path
 
 from pkn_system import system
 
-_STEM_BYTES = 200
+_MAX_STEM_BYTES = 200
 """A name has at most 255 bytes."""
 
 
 def set_aside(path: Path) -> Path:
     """Rename `notes.car` to `notes.earlier-1.car`, or the next free number; return the new path."""
-    stem = _shortened(path.stem)
+    stem = _shorten_name(path.stem)
     names = (path.with_name(f"{stem}.earlier-{number}{path.suffix}") for number in itertools.count(1))
     return path.rename(next(name for name in names if not os.path.lexists(name)))
 
 
-class Replacement:
+class FileReplacement:
     """A new `file` that takes the place of `path` at `commit`, and is deleted if the block ends without one.
 
     Until then it is `.NAME.new`, or `part`. Writers that may meet must each give a `part` of their own.
@@ -28,17 +28,17 @@ class Replacement:
 
     def __init__(self, path: Path, *, part: Path | None = None, private: bool = False) -> None:
         self.path = path
-        self._part = part or path.with_name(f".{_shortened(path.name)}.new")
-        system.delete(self._part)
-        self.file = open(self._part, "x+b", opener=system.open_descriptor if private else None)  # noqa: SIM115
+        self._temporary_path = part or path.with_name(f".{_shorten_name(path.name)}.new")
+        system.delete(self._temporary_path)
+        self.file = open(self._temporary_path, "x+b", opener=system.open_descriptor if private else None)  # noqa: SIM115
 
-    def __enter__(self) -> Replacement:
+    def __enter__(self) -> FileReplacement:
         return self
 
     def __exit__(self, *_: object) -> None:
         with contextlib.suppress(OSError):  # a full disk refuses the buffer again
             self.file.close()
-        system.delete(self._part)
+        system.delete(self._temporary_path)
 
     def commit(self, *, sync: bool = True) -> None:
         """Give the file its name. With `sync`, both survive a power cut."""
@@ -46,7 +46,7 @@ class Replacement:
         if sync:
             system.sync_file(self.file.fileno())
         self.file.close()
-        system.rename(self._part, self.path)
+        system.rename(self._temporary_path, self.path)
         if sync:
             system.sync_path(self.path.parent)
 
@@ -54,11 +54,11 @@ class Replacement:
 def replace_file(
     path: Path, data: bytes, *, part: Path | None = None, private: bool = False, sync: bool = True
 ) -> None:
-    """Write a file whole or not at all; see `Replacement`."""
-    with Replacement(path, part=part, private=private) as new:
-        new.file.write(data)
-        new.commit(sync=sync)
+    """Write a file whole or not at all; see `FileReplacement`."""
+    with FileReplacement(path, part=part, private=private) as replacement:
+        replacement.file.write(data)
+        replacement.commit(sync=sync)
 
 
-def _shortened(name: str) -> str:
-    return os.fsencode(name)[:_STEM_BYTES].decode("utf-8", "ignore")
+def _shorten_name(name: str) -> str:
+    return os.fsencode(name)[:_MAX_STEM_BYTES].decode("utf-8", "ignore")

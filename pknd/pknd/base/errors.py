@@ -40,11 +40,13 @@ class DomainError(Exception):
         return joined(self.message, self.hint)
 
 
-def summarised(error: BaseException) -> DomainError:
+def summarise_error(error: BaseException) -> DomainError:
     """Word any error for an alert. The result holds no frames, and quotes none of the user's texts."""
-    report = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
+    default_hint = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     if isinstance(error, DomainError):
-        return DomainError(error.code, error.message, error.hint or report)
-    return DomainError(ErrorCode.INTERNAL, getattr(error, "strerror", None) or type(error).__name__, report)
+        return DomainError(error.code, error.message, error.hint or default_hint)
+    return DomainError(
+        ErrorCode.INTERNAL, getattr(error, "strerror", None) or type(error).__name__, default_hint
+    )

@@ -11,13 +11,13 @@ P = ParamSpec("P")
 class Listeners(Generic[P]):
     """Functions that hear of an event one after the other, so lower wings first."""
 
-    def __init__(self, *first: Callable[P, Awaitable[None] | None]) -> None:
-        self._listeners = list(first)
+    def __init__(self, *initial: Callable[P, Awaitable[None] | None]) -> None:
+        self._listeners = list(initial)
 
     def add(self, *listeners: Callable[P, Awaitable[None] | None]) -> None:
         self._listeners += listeners
 
-    async def tell(self, *args: P.args, **kwargs: P.kwargs) -> None:
+    async def notify(self, *args: P.args, **kwargs: P.kwargs) -> None:
         for listener in self._listeners:
-            if (work := listener(*args, **kwargs)) is not None:
-                await work
+            if (awaitable := listener(*args, **kwargs)) is not None:
+                await awaitable

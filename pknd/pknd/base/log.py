@@ -27,29 +27,31 @@ from typing import IO
 
 from pkn_protocol.control.status import Alert, LogEntry, LogLevel
 from pkn_system import system
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 
-Field = str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
+FieldValue = (
+    str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
+)
 
 # A line stays readable, and a peer cannot fill the disk through one field.
-FIELD_CHARS = 512
-TRACEBACK_CHARS = 16 * 1024
+MAX_FIELD_CHARS = 512
+MAX_TRACEBACK_CHARS = 16 * 1024
 # What `pkn log` can show of this run, and what a slow follower may lag behind.
-HISTORY_EVENTS = 1_000
+MAX_HISTORY_EVENTS = 1_000
 # pknd.log and its predecessors take at most 4 × 4 MiB.
-FILE_BYTES = 4 * 1024 * 1024
-OLD_FILES = 3
+MAX_FILE_BYTES = 4 * 1024 * 1024
+MAX_OLD_FILES = 3
 
 _LOGGER = logging.getLogger("pkn")
-_FIELDS = "pkn_fields"
-_NUMBERS = {
+_FIELDS_ATTRIBUTE = "pkn_fields"
+_LEVEL_NUMBERS = {
     LogLevel.DEBUG: logging.DEBUG,
     LogLevel.INFO: logging.INFO,
     LogLevel.WARNING: logging.WARNING,
     LogLevel.ERROR: logging.ERROR,
 }
-_RESERVED = frozenset({"time", "level", "event"})
-_BARE = re.compile(r"""[^\s"'=\\]+""")
+_RESERVED_KEYS = frozenset({"time", "level", "event"})
+_UNQUOTED_VALUE = re.compile(r"""[^\s"'=\\]+""")
 _ESCAPES = {"\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\"}
 
 
@@ -58,33 +60,33 @@ class LogFormat(StrEnum):
     JSON = "json"
 
 
-def event(name: str, /, level: LogLevel = LogLevel.INFO, **fields: Field) -> None:
+def event(name: str, /, level: LogLevel = LogLevel.INFO, **fields: FieldValue) -> None:
     """Log one event; `name` is dotted, subject first (`peer.connected`)."""
-    number = _NUMBERS[level]
+    number = _LEVEL_NUMBERS[level]
     if _LOGGER.isEnabledFor(number):
-        _LOGGER.log(number, name, extra={_FIELDS: fields})
+        _LOGGER.log(number, name, extra={_FIELDS_ATTRIBUTE: fields})
 
 
-def failure(name: str, error: BaseException, /, **fields: Field) -> str:
+def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
     """Log an unexpected exception at error level in one line; returns its id in the log.
 
     The traceback follows in a line of its own at debug level.
     """
     identifier = secrets.token_hex(4)
     event(name, LogLevel.ERROR, error_id=identifier, error=error, **fields)
-    traceback_of(error, error_id=identifier)
+    debug_traceback(error, error_id=identifier)
     return identifier
 
 
-def traceback_of(error: BaseException, /, **fields: Field) -> None:
+def debug_traceback(error: BaseException, /, **fields: FieldValue) -> None:
     """Log where an exception came from, at debug level."""
     if _LOGGER.isEnabledFor(logging.DEBUG):
-        _LOGGER.debug("traceback", extra={_FIELDS: fields | {"traceback": _traceback_text(error)}})
+        _LOGGER.debug("traceback", extra={_FIELDS_ATTRIBUTE: fields | {"traceback": _traceback_text(error)}})
 
 
 def configure(
     level: LogLevel,
-    form: LogFormat = LogFormat.LOGFMT,
+    log_format: LogFormat = LogFormat.LOGFMT,
     *,
     file: Path | None = None,
     stream: IO[str] | None = None,
@@ -94,16 +96,16 @@ def configure(
     Raises:
         OSError: the file cannot be opened.
     """
-    target: logging.Handler = (
-        _File(file) if file is not None else _Stream(sys.stderr if stream is None else stream)
+    handler: logging.Handler = (
+        _FileHandler(file) if file is not None else _StreamHandler(sys.stderr if stream is None else stream)
     )
-    target.setFormatter(_Formatter(form))
+    handler.setFormatter(_Formatter(log_format))
     root = logging.getLogger()
-    for old in root.handlers[:]:
-        if isinstance(old, _File | _Stream | _History):
-            root.removeHandler(old)
-            old.close()
-    root.addHandler(target)
+    for old_handler in root.handlers[:]:
+        if isinstance(old_handler, _FileHandler | _StreamHandler | _HistoryHandler):
+            root.removeHandler(old_handler)
+            old_handler.close()
+    root.addHandler(handler)
     root.addHandler(_HISTORY)
     logging.captureWarnings(True)
     set_level(level)
@@ -114,7 +116,7 @@ def set_level(level: LogLevel) -> None:
 
     Libraries are heard from warnings on, and from debug on only when everything is.
     """
-    number = _NUMBERS[level]
+    number = _LEVEL_NUMBERS[level]
     _LOGGER.setLevel(number)
     logging.getLogger().setLevel(logging.DEBUG if level is LogLevel.DEBUG else max(number, logging.WARNING))
 
@@ -124,75 +126,79 @@ class LogHistory:
 
     async def alerts(self) -> list[Alert]:
         """Name unexpected errors. Those of background work reach the user in no other way."""
-        names = [one.event for one in _HISTORY.newest(HISTORY_EVENTS, None) if one.level is LogLevel.ERROR]
+        names = [
+            entry.event
+            for entry in _HISTORY.newest(MAX_HISTORY_EVENTS, None)
+            if entry.level is LogLevel.ERROR
+        ]
         text = f"the log has unexpected errors ({', '.join(sorted(set(names)))}), so some work may be undone"
         return [Alert("errors-in-log", text)] if names else []
 
     async def entries(self, *, lines: int, follow: bool) -> AsyncGenerator[LogEntry, None]:
         """Give the newest `lines` events, oldest first; then, with `follow`, each new one.
 
-        A follower that falls `HISTORY_EVENTS` behind misses the events that did not fit.
+        A follower that falls `MAX_HISTORY_EVENTS` behind misses the events that did not fit.
         """
-        queue: asyncio.Queue[LogEntry] = asyncio.Queue(HISTORY_EVENTS)
+        queue: asyncio.Queue[LogEntry] = asyncio.Queue(MAX_HISTORY_EVENTS)
         follower = (asyncio.get_running_loop(), queue)
-        past = _HISTORY.newest(lines, follower if follow else None)
+        past_entries = _HISTORY.newest(lines, follower if follow else None)
         try:
-            for entry in past:
+            for entry in past_entries:
                 yield entry
             while follow:
                 yield await queue.get()
         finally:
-            _HISTORY.leave(follower)
+            _HISTORY.remove_follower(follower)
 
 
 _Follower = tuple[asyncio.AbstractEventLoop, "asyncio.Queue[LogEntry]"]
 
 
-class _History(logging.Handler):
+class _HistoryHandler(logging.Handler):
     def __init__(self) -> None:
         super().__init__()
-        self._entries: deque[LogEntry] = deque(maxlen=HISTORY_EVENTS)
+        self._entries: deque[LogEntry] = deque(maxlen=MAX_HISTORY_EVENTS)
         self._followers: list[_Follower] = []
-        self._guard = threading.Lock()
+        self._lock = threading.Lock()
 
     def emit(self, record: logging.LogRecord) -> None:
-        name, level, fields = _parts(record)
-        entry = LogEntry(int(record.created * 1000), level, name, fields, _logfmt(record))
-        with self._guard:
+        name, level, fields = _split_record(record)
+        entry = LogEntry(int(record.created * 1000), level, name, fields, _format_logfmt(record))
+        with self._lock:
             self._entries.append(entry)
             followers = list(self._followers)
         for loop, queue in followers:
             if not loop.is_closed():
-                loop.call_soon_threadsafe(_offer, queue, entry)
+                loop.call_soon_threadsafe(_put_unless_full, queue, entry)
 
     def newest(self, lines: int, follower: _Follower | None) -> list[LogEntry]:
-        with self._guard:
+        with self._lock:
             if follower is not None:
                 self._followers.append(follower)
             return list(self._entries)[-lines:] if lines > 0 else []
 
-    def leave(self, follower: _Follower) -> None:
-        with self._guard:
+    def remove_follower(self, follower: _Follower) -> None:
+        with self._lock:
             if follower in self._followers:
                 self._followers.remove(follower)
 
 
-_HISTORY = _History()
+_HISTORY = _HistoryHandler()
 
 
-def _offer(queue: asyncio.Queue[LogEntry], entry: LogEntry) -> None:
+def _put_unless_full(queue: asyncio.Queue[LogEntry], entry: LogEntry) -> None:
     if not queue.full():
         queue.put_nowait(entry)
 
 
-class _Stream(logging.StreamHandler[IO[str]]):
+class _StreamHandler(logging.StreamHandler[IO[str]]):
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's
         """A log that cannot be written (a closed terminal) must not end the daemon."""
 
 
-class _File(logging.handlers.RotatingFileHandler):
+class _FileHandler(logging.handlers.RotatingFileHandler):
     def __init__(self, path: Path) -> None:
-        super().__init__(path, maxBytes=FILE_BYTES, backupCount=OLD_FILES, encoding="utf-8")
+        super().__init__(path, maxBytes=MAX_FILE_BYTES, backupCount=MAX_OLD_FILES, encoding="utf-8")
 
     def _open(self) -> TextIOWrapper:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
@@ -204,37 +210,37 @@ class _File(logging.handlers.RotatingFileHandler):
 
 
 class _Formatter(logging.Formatter):
-    def __init__(self, form: LogFormat) -> None:
+    def __init__(self, log_format: LogFormat) -> None:
         super().__init__()
-        self._json = form is LogFormat.JSON
+        self._is_json = log_format is LogFormat.JSON
 
     def format(self, record: logging.LogRecord) -> str:
-        return _json(record) if self._json else _logfmt(record)
+        return _format_json(record) if self._is_json else _format_logfmt(record)
 
 
-def _parts(record: logging.LogRecord) -> tuple[str, LogLevel, dict[str, str]]:
+def _split_record(record: logging.LogRecord) -> tuple[str, LogLevel, dict[str, str]]:
     """The event's name, level and fields as text; what comes from a library is made to fit."""
-    given: dict[str, Field] | None = getattr(record, _FIELDS, None)
-    name = record.msg if given is not None else "library"
+    event_fields: dict[str, FieldValue] | None = getattr(record, _FIELDS_ATTRIBUTE, None)
+    name = record.msg if event_fields is not None else "library"
     fields: dict[str, str] = {}
-    if given is None:
-        fields["logger"] = _text(record.name)
+    if event_fields is None:
+        fields["logger"] = _field_text(record.name)
         try:
-            fields["message"] = _text(record.getMessage())
+            fields["message"] = _field_text(record.getMessage())
         except (TypeError, ValueError):
-            fields["message"] = _text(str(record.msg))
+            fields["message"] = _field_text(str(record.msg))
         if record.exc_info and record.exc_info[1] is not None:
-            fields["error"] = _text(record.exc_info[1])
+            fields["error"] = _field_text(record.exc_info[1])
             if _LOGGER.isEnabledFor(logging.DEBUG):
                 fields["traceback"] = _traceback_text(record.exc_info[1])
     else:
-        for key, value in given.items():
-            most = TRACEBACK_CHARS if key == "traceback" else FIELD_CHARS
-            fields[f"{key}_" if key in _RESERVED else key] = _text(value, most)
-    return name, _level(record.levelno), fields
+        for key, value in event_fields.items():
+            max_chars = MAX_TRACEBACK_CHARS if key == "traceback" else MAX_FIELD_CHARS
+            fields[f"{key}_" if key in _RESERVED_KEYS else key] = _field_text(value, max_chars)
+    return name, _level_of(record.levelno), fields
 
 
-def _level(number: int) -> LogLevel:
+def _level_of(number: int) -> LogLevel:
     if number >= logging.ERROR:
         return LogLevel.ERROR
     if number >= logging.WARNING:
@@ -242,7 +248,7 @@ def _level(number: int) -> LogLevel:
     return LogLevel.INFO if number >= logging.INFO else LogLevel.DEBUG
 
 
-def _text(value: Field, most: int = FIELD_CHARS) -> str:
+def _field_text(value: FieldValue, max_chars: int = MAX_FIELD_CHARS) -> str:
     if value is None:
         return "none"
     if isinstance(value, bool):
@@ -258,49 +264,51 @@ def _text(value: Field, most: int = FIELD_CHARS) -> str:
     elif isinstance(value, list | tuple):
         text = ",".join(value)
     elif isinstance(value, str):
-        text = in_words(value)
+        text = with_advice(value)
     else:
         text = str(value)
-    return text if len(text) <= most else text[: most - 1] + "…"
+    return text if len(text) <= max_chars else text[: max_chars - 1] + "…"
 
 
 def _traceback_text(error: BaseException) -> str:
-    return "".join(traceback.format_exception(error))[-TRACEBACK_CHARS:]
+    return "".join(traceback.format_exception(error))[-MAX_TRACEBACK_CHARS:]
 
 
-def _stamp(record: logging.LogRecord) -> str:
+def _timestamp(record: logging.LogRecord) -> str:
     seconds = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
     return f"{seconds}.{int(record.created * 1000) % 1000:03d}Z"
 
 
-def _logfmt(record: logging.LogRecord) -> str:
-    name, level, fields = _parts(record)
-    head = f"time={_stamp(record)} level={level.value} event={_quoted(name)}"
-    return " ".join((head, *(f"{key}={_quoted(value)}" for key, value in fields.items())))
+def _format_logfmt(record: logging.LogRecord) -> str:
+    name, level, fields = _split_record(record)
+    head = f"time={_timestamp(record)} level={level.value} event={_quote_value(name)}"
+    return " ".join((head, *(f"{key}={_quote_value(value)}" for key, value in fields.items())))
 
 
-def _quoted(value: str) -> str:
+def _quote_value(value: str) -> str:
     """A logfmt value: bare where that is safe, else quoted; what is not printable escaped, bidi marks too."""
-    if value.isprintable() and _BARE.fullmatch(value):
+    if value.isprintable() and _UNQUOTED_VALUE.fullmatch(value):
         return value
-    return '"' + "".join(_escaped(character) for character in value) + '"'
+    return '"' + "".join(_escape_character(character) for character in value) + '"'
 
 
-def one_line(text: str) -> str:
+def escape_unprintable(text: str) -> str:
     """`text` with everything that is not printable escaped: safe as one line on a terminal."""
-    return "".join(character if character.isprintable() else _escaped(character) for character in text)
+    return "".join(
+        character if character.isprintable() else _escape_character(character) for character in text
+    )
 
 
-def _escaped(character: str) -> str:
-    known = _ESCAPES.get(character)
-    if known is not None:
-        return known
+def _escape_character(character: str) -> str:
+    escape = _ESCAPES.get(character)
+    if escape is not None:
+        return escape
     if character.isprintable():
         return character
     code = ord(character)
     return f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"
 
 
-def _json(record: logging.LogRecord) -> str:
-    name, level, fields = _parts(record)
-    return json.dumps({"time": _stamp(record), "level": level.value, "event": name, **fields})
+def _format_json(record: logging.LogRecord) -> str:
+    name, level, fields = _split_record(record)
+    return json.dumps({"time": _timestamp(record), "level": level.value, "event": name, **fields})

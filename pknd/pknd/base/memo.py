@@ -11,7 +11,7 @@ from cachetools import LRUCache
 from pkn_protocol.caches import register
 
 T = TypeVar("T")
-_ENTRY_CHARS = 500
+_ENTRY_OVERHEAD_CHARS = 500
 """Added to the size of each entry, so that empty results are bounded too."""
 
 
@@ -24,24 +24,25 @@ class _Entry(NamedTuple):
 class Memo:
     """Results by key, for any thread, until the next erasure.
 
-    The least recently used results go first. `most` counts characters if `keep` gets them, or else entries.
+    The least recently used results go first. `max_size` counts characters if `store` gets them, or else
+    entries.
     """
 
-    def __init__(self, most: int) -> None:
-        self._entries: LRUCache[Hashable, _Entry] = LRUCache(most, lambda entry: entry.size)
+    def __init__(self, max_size: int) -> None:
+        self._entries: LRUCache[Hashable, _Entry] = LRUCache(max_size, lambda entry: entry.size)
         self._lock = threading.Lock()
-        self._clears = 0
+        self._clear_count = 0
         register(self)
 
     def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
         """Look up a result. One that was kept with another `stamp` is out of date."""
         with self._lock:
-            entry, clears = self._entries.get(key), self._clears
+            entry, clear_count = self._entries.get(key), self._clear_count
 
         def put(value: object, size: int) -> None:
             with self._lock:
                 # The result's sources may have been erased while it was computed.
-                if clears == self._clears and size <= self._entries.maxsize:
+                if clear_count == self._clear_count and size <= self._entries.maxsize:
                     self._entries[key] = _Entry(stamp, value, size)
 
         return Slot(entry.value if entry is not None and entry.stamp == stamp else None, put)
@@ -49,7 +50,7 @@ class Memo:
     def cache_clear(self) -> None:
         with self._lock:
             self._entries.clear()
-            self._clears += 1
+            self._clear_count += 1
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -62,6 +63,6 @@ class Slot(Generic[T]):
         self.value = value
         self._put = put
 
-    def keep(self, value: T, chars: int | None = None) -> T:
-        self._put(value, 1 if chars is None else chars + _ENTRY_CHARS)
+    def store(self, value: T, chars: int | None = None) -> T:
+        self._put(value, 1 if chars is None else chars + _ENTRY_OVERHEAD_CHARS)
         return value

@@ -5,4 +5,4 @@ from __future__ import annotations
 
 def common_prefix(*texts: str) -> str:
     first, last = min(texts, default=""), max(texts, default="")
-    return next((first[:at] for at, character in enumerate(first) if character != last[at]), first)
+    return next((first[:index] for index, character in enumerate(first) if character != last[index]), first)

@@ -21,26 +21,30 @@ _DRAIN_SECONDS = 3.0
 
 def find_program(name: str, *windows_folders: str) -> str | None:
     """Find an installed program, also in the folders where its installer puts it."""
-    tops = [top for key in ("LOCALAPPDATA", "PROGRAMFILES") if (top := os.environ.get(key))]
+    roots = [root for key in ("LOCALAPPDATA", "PROGRAMFILES") if (root := os.environ.get(key))]
     # An installer adds its folder to PATH, but a running daemon keeps its old PATH.
-    installed = [Path(top, folder) for folder in (*windows_folders, "Microsoft/WinGet/Links") for top in tops]
-    places = (shutil.which(name, path=folder) for folder in (None, *_USUAL_FOLDERS, *installed))
-    return next(filter(None, places), None)
+    install_folders = [
+        Path(root, folder) for folder in (*windows_folders, "Microsoft/WinGet/Links") for root in roots
+    ]
+    matches = (shutil.which(name, path=folder) for folder in (None, *_USUAL_FOLDERS, *install_folders))
+    return next(filter(None, matches), None)
 
 
 async def output_of(*command: str, with_errors: bool = False) -> bytes:
     """Run a program to its end, and return its standard output. Cancelling kills it."""
-    process = system.start_apart(
+    process = system.start_detached(
         command, stdin=DEVNULL, stdout=PIPE, stderr=STDOUT if with_errors else DEVNULL
     )
     try:
         # Shielded, so that the thread runs in any case: it closes the pipe and collects the process.
-        return await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, _collect, process))
+        return await asyncio.shield(
+            asyncio.get_running_loop().run_in_executor(None, _collect_output, process)
+        )
     finally:
         process.kill()
 
 
-def _collect(process: Popen[bytes]) -> bytes:
+def _collect_output(process: Popen[bytes]) -> bytes:
     # No temporary file: a backup must be able to say that the disk is full.
     chunks: list[bytes] = []
 

@@ -20,15 +20,15 @@ class Upload:
 
 @value_class
 class PayloadContent:
-    """An item's content of `size` bytes: `chunks` gives exactly those from `first` on, before `last` (None:
+    """An item's content of `size` bytes: `chunks` gives exactly those from `start` on, before `end` (None:
     the end), each chunk verified; `name` a file name."""
 
     media_type: str
     size: int
     name: str | None
     chunks: AsyncGenerator[bytes, None]
-    first: int = 0
-    last: int | None = None
+    start: int = 0
+    end: int | None = None
 
 
 @value_class

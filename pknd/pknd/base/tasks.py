@@ -10,81 +10,87 @@ from typing import Any, NamedTuple, TypeVar
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.base.errors import DomainError, summarised
+from pknd.base.errors import DomainError, summarise_error
 
 T = TypeVar("T")
 Loop = Callable[[], Awaitable[None]]
 
-PAUSE_SECONDS = 5.0
+BACKOFF_SECONDS = 5.0
 """Pause before a failed loop starts again: a full disk stays full for a while."""
 _MAX_BACKOFF_SECONDS, _MAX_EXPECTED_BACKOFF_SECONDS = 300.0, 40.0
 """The pause doubles up to these. The user can end an expected error, and then waits for the work."""
-_TOLD_FAILURES = 3
-_PROOF_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
+_FAILURES_FOR_ALERT = 3
+_MIN_STABLE_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
 """Work counts as sound once it has run for twice as long as it took to fail, within these bounds."""
 _log_failure = partial(log.failure, "daemon.task_failed")
 
 
-class Streak(NamedTuple):
+class FailureStreak(NamedTuple):
     """Failures of one piece of work in a row. The times are the event loop's."""
 
     name: str
     error: DomainError
     failures: int
-    began: float
-    ends: float
+    began_at: float
+    ends_at: float
 
-    def lasts(self, now: float) -> bool:
-        return self.failures >= _TOLD_FAILURES and now < self.ends
+    def needs_alert(self, now: float) -> bool:
+        return self.failures >= _FAILURES_FOR_ALERT and now < self.ends_at
 
 
-STREAKS = ContextVar[dict[object, Streak]]("STREAKS")
+STREAKS = ContextVar[dict[object, FailureStreak]]("STREAKS")
 """The failing work of this daemon. All its tasks inherit the dictionary."""
 
 
-def note_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
+def record_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
     """Count a failure for the list of alerts. The streak ends unless another follows within `seconds`."""
     streaks, now = STREAKS.get({}), asyncio.get_running_loop().time()
-    last = streaks.get(key or name)
-    failures, began = (last.failures, last.began) if last and now < last.ends else (0, now)
-    streaks[key or name] = Streak(name, summarised(error), failures + 1, began, now + seconds)
+    previous = streaks.get(key or name)
+    failures, began_at = (
+        (previous.failures, previous.began_at) if previous and now < previous.ends_at else (0, now)
+    )
+    streaks[key or name] = FailureStreak(name, summarise_error(error), failures + 1, began_at, now + seconds)
 
 
-async def kept_up(name: str, loop: Loop, *, pause: float = PAUSE_SECONDS) -> None:
+async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKOFF_SECONDS) -> None:
     """Run a loop until it returns. Restart it when it fails, ever more slowly, and tell the user.
 
     An error of one part must not end the others. What is stored is not at risk, and a later turn does the
     work.
     """
-    clock, key, wait = asyncio.get_running_loop().time, object(), 0.0
+    clock, key, backoff = asyncio.get_running_loop().time, object(), 0.0
     try:
         while True:
-            began = clock()
+            began_at = clock()
             try:
                 await loop()
                 return
             except Exception as error:
                 if isinstance(error, DomainError):
                     # Expected errors, such as a full disk, say what to do.
-                    most, hint = _MAX_EXPECTED_BACKOFF_SECONDS, error.hint
+                    max_backoff, hint = _MAX_EXPECTED_BACKOFF_SECONDS, error.hint
                     log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=hint)
                 else:
-                    most = _MAX_BACKOFF_SECONDS
+                    max_backoff = _MAX_BACKOFF_SECONDS
                     log.failure("daemon.loop_failed", error, loop=name)
-                ran = clock() - began
-                wait = max(pause, min(2 * wait, most)) if ran < _PROOF_SECONDS else pause
-                proof = min(max(2 * ran, _PROOF_SECONDS), _MAX_STABLE_SECONDS)
-                note_failure(name, error, wait + proof, key=key)
-            await asyncio.sleep(wait)
+                run_seconds = clock() - began_at
+                backoff = (
+                    max(min_backoff, min(2 * backoff, max_backoff))
+                    if run_seconds < _MIN_STABLE_SECONDS
+                    else min_backoff
+                )
+                stable_seconds = min(max(2 * run_seconds, _MIN_STABLE_SECONDS), _MAX_STABLE_SECONDS)
+                record_failure(name, error, backoff + stable_seconds, key=key)
+            await asyncio.sleep(backoff)
     finally:
         STREAKS.get({}).pop(key, None)
 
 
 class Tasks:
-    """Running tasks. `failed` gets their errors; it is None where those who await a task report them."""
+    """Running tasks. `on_error` gets their errors; it is None where those who await a task report them."""
 
-    def __init__(self, failed: Callable[[BaseException], object] | None = _log_failure) -> None:
-        self._failed = failed
+    def __init__(self, on_error: Callable[[BaseException], object] | None = _log_failure) -> None:
+        self._on_error = on_error
         self._running: set[asyncio.Task[Any]] = set()
 
     def __len__(self) -> int:
@@ -94,23 +100,23 @@ class Tasks:
         """Run `work` as a task of this set. A task that already runs joins it."""
         task = asyncio.ensure_future(work)
         self._running.add(task)
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_task_done)
         return task
 
-    async def stop(self, *, grace: float = 0, patience: float | None = None) -> None:
-        """Cancel what still runs after `grace` seconds, and wait for its end, at most `patience` seconds."""
+    async def stop(self, *, grace: float = 0, timeout_s: float | None = None) -> None:
+        """Cancel what still runs after `grace` seconds, and wait for its end, at most `timeout_s` seconds."""
         if grace and self._running:
             await asyncio.wait(self._running, timeout=grace)
         # A task may begin another while it ends.
         while self._running:
             for task in self._running:
                 task.cancel()
-            _, late = await asyncio.wait(self._running, timeout=patience)
-            if late:
+            _, pending = await asyncio.wait(self._running, timeout=timeout_s)
+            if pending:
                 return
 
-    def _ended(self, task: asyncio.Task[Any]) -> None:
+    def _on_task_done(self, task: asyncio.Task[Any]) -> None:
         self._running.discard(task)
         error = None if task.cancelled() else task.exception()
-        if error is not None and self._failed is not None:
-            self._failed(error)
+        if error is not None and self._on_error is not None:
+            self._on_error(error)

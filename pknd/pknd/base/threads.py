@@ -18,28 +18,28 @@ def background_threads(count: int, name: str) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(count, name, initializer=system.lower_thread_priority)
 
 
-async def over(ended: asyncio.Future[Any]) -> None:
+async def wait_for_thread(future: asyncio.Future[Any]) -> None:
     """Wait until a thread's work ends, even if the caller is cancelled: the thread uses its files until
     then."""
     cancelled = False
-    while not ended.done():
+    while not future.done():
         try:
-            await asyncio.wait((ended,))
+            await asyncio.wait((future,))
         except asyncio.CancelledError:
             cancelled = True
     if cancelled:
         raise asyncio.CancelledError
 
 
-def from_any_thread(listener: Callable[[], None]) -> Callable[[], None]:
+def threadsafe_callback(listener: Callable[[], None]) -> Callable[[], None]:
     """Make a function that calls `listener` in the running event loop, from any thread."""
     loop = asyncio.get_running_loop()
 
-    def tell() -> None:
+    def notify() -> None:
         with contextlib.suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(listener)
 
-    return tell
+    return notify
 
 
 def release_free_memory() -> None:

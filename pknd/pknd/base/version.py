@@ -10,11 +10,11 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.errors import DomainError
 
 VERSION = version("pknd")
-AGENT = f"pkn/{VERSION}"
+PEER_AGENT = f"pkn/{VERSION}"
 """The name of this program among peers."""
 
 
-def _installation() -> tuple[int, bool] | None:
+def _installation_stamp() -> tuple[int, bool] | None:
     """Tell installations apart, also those of one version: each writes this file anew."""
     try:
         return Path(__file__).stat().st_mtime_ns, Path(sys.executable).exists()
@@ -22,12 +22,12 @@ def _installation() -> tuple[int, bool] | None:
         return None
 
 
-_STARTED_FROM = _installation()
+_STAMP_AT_START = _installation_stamp()
 
 
-def replacement() -> DomainError | None:
+def program_replaced_error() -> DomainError | None:
     """Report that the program on disk is no longer the running one. Parts that load late then fail."""
-    if _installation() == _STARTED_FROM:
+    if _installation_stamp() == _STAMP_AT_START:
         return None
     text = f"pkn was updated or removed while version {VERSION} runs, so parts of it may fail"
     return DomainError(
@@ -37,5 +37,5 @@ def replacement() -> DomainError | None:
 
 def release_numbers(text: str) -> tuple[int, ...]:
     """Read a release such as 0.5.0 for comparisons. Any other text, also a pre-release, gives no numbers."""
-    found = re.fullmatch(r"\.".join(["(0|[1-9][0-9]{0,3})"] * 3), text)
-    return tuple(map(int, found.groups())) if found else ()
+    match = re.fullmatch(r"\.".join(["(0|[1-9][0-9]{0,3})"] * 3), text)
+    return tuple(map(int, match.groups())) if match else ()

@@ -1,7 +1,7 @@
 """Child processes that answer requests, one at a time.
 
-A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon sends `ASK`, and the child
-ends its turn with `DONE`. A child that reads foreign files may have been taken over: decode its replies
+A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon sends `REQUEST`, and the
+child ends its turn with `DONE`. A child that reads foreign files may have been taken over: decode its replies
 strictly, and never unpickle them. A child ends with its input, so also when the daemon is killed.
 """
 
@@ -21,12 +21,12 @@ from typing import IO, cast
 from pkn_protocol.caches import clear_text_caches, register
 from pkn_system import system
 
-ASK, DONE = b"A", b"D"
-_FORGET = b"!"
+REQUEST, DONE = b"A", b"D"
+_CLEAR_CACHES = b"!"
 """Tells a child to empty its caches of words. It has no reply."""
 MAX_REPLY_BYTES = 32 * 1024 * 1024
-_HEAD = struct.Struct(">cI")
-ONE_THREAD = dict.fromkeys(
+_HEADER = struct.Struct(">cI")
+ONE_THREAD_ENVIRONMENT = dict.fromkeys(
     ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "OMP_THREAD_LIMIT", "VECLIB_MAXIMUM_THREADS"), "1"
 )
 """Environment that keeps a child's numeric libraries on one core."""
@@ -45,7 +45,7 @@ class ProcessKilled(WorkerFailed):
         super().__init__("the process was killed, perhaps for lack of memory")
 
 
-def is_kill(status: int | None) -> bool:
+def is_kill_status(status: int | None) -> bool:
     """Tell whether an exit status means SIGKILL or SIGTERM. A program that crashes ends by other signals."""
     return status in (-9, -15)
 
@@ -53,10 +53,10 @@ def is_kill(status: int | None) -> bool:
 class Pipes:
     """One side's ends of the pipes between the daemon and a child."""
 
-    def __init__(self, source: IO[bytes], target: IO[bytes], most_bytes: float = math.inf) -> None:
+    def __init__(self, source: IO[bytes], target: IO[bytes], max_bytes: float = math.inf) -> None:
         self._source = source
         self._target = target
-        self._most_bytes = most_bytes
+        self._max_bytes = max_bytes
 
     @classmethod
     def to_daemon(cls) -> Pipes:
@@ -69,22 +69,22 @@ class Pipes:
         """Answer the daemon's requests until it is gone."""
         with suppress(BrokenPipeError):
             while True:
-                letter, request = self.receive()
-                if letter == _FORGET:
+                kind, request = self.receive()
+                if kind == _CLEAR_CACHES:
                     clear_text_caches()
                 else:
                     self.send(DONE, answer(request))
                 del request
 
-    def send(self, letter: bytes, data: bytes) -> None:
-        self._target.write(_HEAD.pack(letter, len(data)) + data)
+    def send(self, kind: bytes, data: bytes) -> None:
+        self._target.write(_HEADER.pack(kind, len(data)) + data)
         self._target.flush()
 
     def receive(self) -> tuple[bytes, bytes]:
-        letter, length = _HEAD.unpack(self._read(_HEAD.size))
-        if length > self._most_bytes:
+        kind, length = _HEADER.unpack(self._read(_HEADER.size))
+        if length > self._max_bytes:
             raise WorkerFailed("the reply is too long")
-        return letter, self._read(length)
+        return kind, self._read(length)
 
     def close(self) -> None:
         self._source.close()
@@ -120,14 +120,14 @@ class Worker:
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self._command = (sys.executable, "-P", "-m", module, *arguments)
-        self._seconds = seconds
+        self._request_seconds = seconds
         self._start_seconds = start_seconds
         self._idle_seconds = idle_seconds
         self._environment = environment or {}
         self._lock = threading.Lock()
         self._child: _Child | None = None
         self.closed = False
-        self._must_forget = False
+        self._must_clear_caches = False
         register(self)
 
     @property
@@ -138,20 +138,23 @@ class Worker:
     def start(self) -> None:
         """Let the child load its modules ahead of the first request, which reports a failure to start."""
         with self._lock, suppress(OSError):
-            self._started().kill_at(time.perf_counter() + self._idle_seconds)
+            self._ensure_child().kill_at(time.perf_counter() + self._idle_seconds)
 
-    def ask(self, request: bytes, on_message: OnMessage | None = None, *, patience: float = 1) -> bytes:
-        """Return the child's reply, or raise `WorkerFailed`. `patience` multiplies the time that it gets."""
+    def ask(self, request: bytes, on_message: OnMessage | None = None, *, timeout_factor: float = 1) -> bytes:
+        """Return the child's reply, or raise `WorkerFailed`.
+
+        `timeout_factor` multiplies the time that it gets.
+        """
         with self._lock:
-            seconds = patience * self._seconds + (0 if self.pid else self._start_seconds)
+            seconds = timeout_factor * self._request_seconds + (0 if self.pid else self._start_seconds)
             deadline = time.perf_counter() + seconds
             while True:
                 # A child that ended while it was idle costs no request.
                 may_retry = self.pid is not None
                 try:
-                    child = self._started()
+                    child = self._ensure_child()
                     child.kill_at(deadline)
-                    child.pipes.send(ASK, request)
+                    child.pipes.send(REQUEST, request)
                     while (message := child.pipes.receive())[0] != DONE:
                         may_retry = False
                         if on_message is None:
@@ -160,8 +163,8 @@ class Worker:
                     child.kill_at(time.perf_counter() + self._idle_seconds)
                     return message[1]
                 except OSError as error:
-                    was_killed = self._child is not None and is_kill(self._child.exit_status())
-                    self._end()
+                    was_killed = self._child is not None and is_kill_status(self._child.exit_status())
+                    self._end_child()
                     if time.perf_counter() >= deadline:
                         raise WorkerFailed("the process took too long") from error
                     if was_killed and not (may_retry or self.closed):
@@ -170,20 +173,20 @@ class Worker:
                         raise WorkerFailed(error.strerror or str(error)) from error
                 except BaseException:
                     # The rest of this reply would be taken for the next one.
-                    self._end()
+                    self._end_child()
                     raise
 
     def cache_clear(self) -> None:
         """Pass an erasure on to the child, after its present request. This alone does not block."""
-        if self._child is not None and not self._must_forget:
-            self._must_forget = True
-            threading.Thread(target=self._send_forget, name="pkn-forget", daemon=True).start()
+        if self._child is not None and not self._must_clear_caches:
+            self._must_clear_caches = True
+            threading.Thread(target=self._send_clear_caches, name="pkn-forget", daemon=True).start()
 
-    def _send_forget(self) -> None:
+    def _send_clear_caches(self) -> None:
         with self._lock, suppress(OSError):  # A child that has ended holds no words.
-            self._must_forget = False
+            self._must_clear_caches = False
             if self._child is not None:
-                self._child.pipes.send(_FORGET, b"")
+                self._child.pipes.send(_CLEAR_CACHES, b"")
 
     def close(self) -> None:
         """End the child. Waiting and later requests fail."""
@@ -192,11 +195,11 @@ class Worker:
             # The thread that holds the lock waits for the child.
             child.process.kill()
         with self._lock:
-            self._end()
+            self._end_child()
 
-    def _started(self) -> _Child:
+    def _ensure_child(self) -> _Child:
         if self.pid is None:
-            self._end()
+            self._end_child()
         if self._child is None and not self.closed:
             self._child = _Child(self._command, self._environment)
         # `close` may have missed a child that was only starting.
@@ -204,7 +207,7 @@ class Worker:
             raise BrokenPipeError("the worker is closed")
         return self._child
 
-    def _end(self) -> None:
+    def _end_child(self) -> None:
         child, self._child = self._child, None
         if child is not None:
             child.kill_at(-math.inf)
@@ -217,7 +220,7 @@ class _Child:
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
         # An interrupt from the terminal is for the daemon, which ends its children.
-        self.process = system.start_apart(
+        self.process = system.start_detached(
             command,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -227,12 +230,12 @@ class _Child:
         source, target = cast("tuple[IO[bytes], IO[bytes]]", (self.process.stdout, self.process.stdin))
         self.pipes = Pipes(source, target, MAX_REPLY_BYTES)
         self._deadline = math.inf
-        self._changed = threading.Event()
-        threading.Thread(target=self._watch, name="pkn-watchdog", daemon=True).start()
+        self._deadline_changed = threading.Event()
+        threading.Thread(target=self._run_watchdog, name="pkn-watchdog", daemon=True).start()
 
     def kill_at(self, deadline: float) -> None:
         self._deadline = deadline
-        self._changed.set()
+        self._deadline_changed.set()
 
     def exit_status(self) -> int | None:
         try:
@@ -240,9 +243,9 @@ class _Child:
         except subprocess.TimeoutExpired:
             return None
 
-    def _watch(self) -> None:
-        while (left := self._deadline - time.perf_counter()) > 0:
-            self._changed.wait(None if left == math.inf else left)
-            self._changed.clear()
+    def _run_watchdog(self) -> None:
+        while (remaining := self._deadline - time.perf_counter()) > 0:
+            self._deadline_changed.wait(None if remaining == math.inf else remaining)
+            self._deadline_changed.clear()
         self.process.kill()
         self.process.wait()

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 from pkn_protocol.control.status import Alert
 from pknd.base import log
-from pknd.base.errors import summarised
+from pknd.base.errors import summarise_error
 from pknd.base.tasks import STREAKS
-from pknd.base.version import replacement
+from pknd.base.version import program_replaced_error
 from pknd.storage.environment import Environment
 
 AlertCheck = Callable[[], Awaitable[Iterable[Alert]]]
@@ -52,7 +52,7 @@ class AlertList:
         except Exception as error:
             # The other alerts may name the cause.
             log.failure("alerts.check_failed", error)
-            summary = summarised(error)
+            summary = summarise_error(error)
             alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
         previous, now = self._first_seen.get(check, {}), self._env.now()
         # A trouble stays the same when a number in its sentence changes.
@@ -70,13 +70,13 @@ class AlertList:
                 "work-failing",
                 f"background work keeps failing ({streak.name}): {streak.error}",
                 streak.error.hint,
-                since=self._env.now() - round((now - streak.began) * 1000),
+                since=self._env.now() - round((now - streak.began_at) * 1000),
             )
             for streak in self._failure_streaks.values()
-            if streak.lasts(now)
+            if streak.needs_alert(now)
         ]
 
 
 async def _check_program_replaced() -> list[Alert]:
-    error = await asyncio.to_thread(replacement)
+    error = await asyncio.to_thread(program_replaced_error)
     return [Alert("version", error.message, error.hint)] if error else []

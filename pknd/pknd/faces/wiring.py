@@ -37,7 +37,7 @@ class FacesWing:
         env, config, people, sync = storage.env, storage.config, social.people, network.sync
         self._env, self._config = env, config
         self.browser = WebInterface(env, config, lambda: self.services)
-        self.review = SharingReview(env, people, lambda: self.services, people.changed.tell)
+        self.review = SharingReview(env, people, lambda: self.services, people.changed.notify)
         self.mailboxes = MailboxApi(env.store, people, network.mailboxes, network.joins)
         self.notifications = Notifications(
             env,

@@ -525,7 +525,7 @@ class Items:
             text = detail.text or ""
             count_slot: Slot[int] = self.memo.slot(("conflicts", text))
             conflicts = (
-                count_slot.keep(count_conflicts(text), len(text))
+                count_slot.store(count_conflicts(text), len(text))
                 if count_slot.value is None
                 else count_slot.value
             )

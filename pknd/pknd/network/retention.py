@@ -18,7 +18,7 @@ from pkn_protocol.trust.quotas import STRANGERS_SHARE, close_cap
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
-from pknd.base.tasks import note_failure
+from pknd.base.tasks import record_failure
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
@@ -87,7 +87,7 @@ class Retention:
             await self._maintain()
         except Exception as error:
             log.event("store.retention_failed", LogLevel.WARNING, error=str(error))
-            note_failure("making room", error)
+            record_failure("making room", error)
 
     async def _maintain(self) -> None:
         # A fast clock hides items early, but they return with the right time.

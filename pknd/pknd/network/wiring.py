@@ -17,7 +17,7 @@ from pkn_system import system
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
 from pknd.base.threads import release_free_memory
-from pknd.base.version import AGENT
+from pknd.base.version import PEER_AGENT
 from pknd.network.channel.network import HIDDEN_REASON, Network
 from pknd.network.channel.ports import AddressUnavailable
 from pknd.network.channel.tunnels import find_tunnel
@@ -368,7 +368,7 @@ class NetworkWing:
     async def _on_records_received(self, result: IngestResult, _: object) -> None:
         self.fetcher.on_records_received(result.added)
         if await self._social.recovery.on_records_received(result.added):
-            await self._social.people.changed.tell()
+            await self._social.people.changed.notify()
 
     async def _on_people_changed(self) -> None:
         await self.sync.on_people_changed()
@@ -384,7 +384,7 @@ class NetworkWing:
         """Pass on a change of the state that the user's devices share."""
         if topics != {ADDRESS}:
             await self._social.people.refresh()
-            await self._social.people.changed.tell()
+            await self._social.people.changed.notify()
         if ADDRESS in topics:
             await self.directory.load_saved_peers()
 
@@ -420,7 +420,7 @@ async def _create_channel(storage: StorageWing) -> Network:
         author=env.keys.author,
         device_key=env.keys.device_key,
         device_record=stored.record.block,
-        agent=AGENT,
+        agent=PEER_AGENT,
         random_bytes=env.random_bytes,
         clock=env.monotonic,
         find_tunnel=partial(find_tunnel, lambda: storage.config.config),

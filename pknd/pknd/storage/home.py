@@ -96,5 +96,5 @@ def open_home(folder: Path) -> Home:
             )
         system.make_private(folder)
     # At each start, since a copy of a home may be private and still lack this.
-    system.close_to_confined(folder)
+    system.close_to_sandbox(folder)
     return Home(folder)

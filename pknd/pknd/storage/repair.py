@@ -26,7 +26,7 @@ from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
 from pkn_system.home import home_folder
 from pknd.base import machine  # noqa: TID251 - an entry point
-from pknd.base.advice import all_in_words
+from pknd.base.advice import with_advice_in_json
 from pknd.base.errors import DomainError
 from pknd.storage.home import open_home
 from pknd.storage.keys.device_record import read_device_record
@@ -286,7 +286,7 @@ def main(arguments: Sequence[str]) -> int:
             finally:
                 lock.release()
     except (DomainError, OSError, sqlite3.Error) as error:
-        print(json.dumps(all_in_words(to_json(ErrorReply(_to_domain_error(error, home).body())))))
+        print(json.dumps(with_advice_in_json(to_json(ErrorReply(_to_domain_error(error, home).body())))))
         return 1
     print(json.dumps(asdict(report)))
     return 0

@@ -7,7 +7,7 @@ import shutil
 
 from pkn_protocol.amounts import size
 from pkn_protocol.control.status import Alert
-from pkn_system.home import MIN_FREE_BYTES, MOVE_HOME, network_drive_warning
+from pkn_system.home import MIN_FREE_BYTES, MOVE_HOME_HINT, network_drive_warning
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop
 from pknd.storage.backup.nightly import NightlyBackups
@@ -24,7 +24,7 @@ class StorageWing:
         self.backups = NightlyBackups(env, config)
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""
-        config.on_change = self.config_changed.tell
+        config.on_change = self.config_changed.notify
         self.loops: dict[str, Loop] = {"back up": self.backups.run}
 
     def max_disk(self) -> int:
@@ -35,5 +35,5 @@ class StorageWing:
         text = f"only {size(free)} are free in {self.env.home}; on a full disk nothing is saved or received"
         alerts = [Alert("disk", text, "delete something on this volume")] if free < MIN_FREE_BYTES else []
         if warning := await asyncio.to_thread(network_drive_warning, self.env.home):
-            alerts.append(Alert("network-drive", warning, MOVE_HOME))
+            alerts.append(Alert("network-drive", warning, MOVE_HOME_HINT))
         return alerts

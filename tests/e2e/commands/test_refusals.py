@@ -24,7 +24,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import did_key
 from pknd.library.contents.verifier import Verifier
-from pknd.main import HOME_IN_USE
+from pknd.main import EXIT_HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store
 from tests.support import settling
@@ -255,7 +255,7 @@ def test_a_home_that_another_daemon_serves_is_left_to_it(ada: Node) -> None:
             timeout=60,
             check=False,
         )
-        assert (second.returncode, second.stdout) == (HOME_IN_USE, "")
+        assert (second.returncode, second.stdout) == (EXIT_HOME_IN_USE, "")
         assert second.stderr.count("\n") == 1 and f"process {ada.process.pid}" in second.stderr
         again = ada.run("up")
         assert again.returncode == 0 and "is already running" in again.stdout

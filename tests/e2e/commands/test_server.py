@@ -135,13 +135,13 @@ def test_an_update_says_how_the_unit_takes_over(tmp_path, monkeypatch, capsys):
     [("nfs4", True), ("fuse.sshfs", True), ("network", True), ("fuse.fuse-overlayfs", False), (None, False)],
 )
 def test_doctor_warns_of_a_home_on_a_network_drive(tmp_path, monkeypatch, kind, is_remote):
-    monkeypatch.setattr(type(system), "silent_volume", lambda self, path: kind)
+    monkeypatch.setattr(type(system), "remote_volume_type", lambda self, path: kind)
     finding = machine.disk(tmp_path)
     assert ("network drive" in finding.found and "local disk" in finding.next) == is_remote
 
 
 async def test_a_home_on_a_network_drive_starts_with_an_alert(tmp_path, monkeypatch):
-    monkeypatch.setattr(type(system), "silent_volume", lambda self, path: "nfs4")
+    monkeypatch.setattr(type(system), "remote_volume_type", lambda self, path: "nfs4")
     async with Inside("Server", tmp_path).running() as daemon:
         assert "network-drive" in [alert.code for alert in await daemon.storage.disk_alerts()]
 

@@ -12,7 +12,7 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.news import News
 from pkn_protocol.teams.disputes import WITNESS_PERIOD_MS
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.social.circles import team_pulls
 from tests.support import machines
@@ -38,7 +38,9 @@ async def remove(admin: Inside, *names: str) -> None:
 
 async def alerts(person: Inside) -> str:
     found = await person.daemon.faces.report.alerts()
-    return "\n".join(f"{one.text} -> {in_words(one.next)}" for one in found if one.code.startswith("circle"))
+    return "\n".join(
+        f"{one.text} -> {with_advice(one.next)}" for one in found if one.code.startswith("circle")
+    )
 
 
 async def news(person: Inside) -> News:

@@ -29,7 +29,7 @@ async def test_members_who_get_no_changes_follow_the_founders_rosters(
 ) -> None:
     anna, bruno, chiara, dario = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario"))
     async with anna.running() as a, bruno.running() as b:
-        monkeypatch.setattr("pknd.network.wiring.AGENT", "pkn/0.1.0")
+        monkeypatch.setattr("pknd.network.wiring.PEER_AGENT", "pkn/0.1.0")
         async with chiara.running() as c, dario.running() as d:
             for one in (bruno, chiara, dario):
                 await befriend(anna, one)

@@ -312,7 +312,7 @@ async def test_people_whose_pkn_ignores_a_computers_record_are_named(
             await daemon.network.device_removal.remove_device(lost, RemoveDeviceRequest())
             anna.offset = 0
         with monkeypatch.context() as patch:
-            patch.setattr("pknd.network.wiring.AGENT", "pkn/0.6.0")
+            patch.setattr("pknd.network.wiring.PEER_AGENT", "pkn/0.6.0")
             async with (bruno := Inside("Bruno", tmp_path)).running():
                 await befriend(anna, bruno)
                 await settle(15)

@@ -18,7 +18,7 @@ from pkn_cli.root import pkn
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.control.steps import NextStep, Notice, Step, joined
-from pknd.base.advice import WORDS, all_in_words, in_words
+from pknd.base.advice import STEP_TEXTS, with_advice, with_advice_in_json
 from pknd.base.errors import DomainError
 
 SOURCE = Path(pknd.__file__).parent
@@ -61,7 +61,10 @@ def steps_in(tree: ast.Module) -> Iterator[tuple[Step, frozenset[str] | None]]:
 
 
 def placeholders(step: Step) -> frozenset[str]:
-    return frozenset(name for _, name, _, _ in Formatter().parse(WORDS[step]) if name) - {"pkn", "installed"}
+    return frozenset(name for _, name, _, _ in Formatter().parse(STEP_TEXTS[step]) if name) - {
+        "pkn",
+        "installed",
+    }
 
 
 def parsed(command: str) -> click.Context:
@@ -103,14 +106,14 @@ def test_every_step_is_used_with_the_facts_that_its_words_need() -> None:
 @pytest.mark.parametrize("step", Step)
 def test_every_step_has_words_whose_commands_exist(step: Step) -> None:
     facts = SAMPLE.get(step) or dict.fromkeys(placeholders(step), "it's here")
-    words = in_words(Notice("", NextStep(step, facts)))
+    words = with_advice(Notice("", NextStep(step, facts)))
     for command in re.findall("`(.*?)`", words):
         parsed(command)
 
 
 def test_a_reply_says_the_next_step_in_words_and_by_its_name() -> None:
     error = DomainError(ErrorCode.CONFLICT, "it is blocked", NextStep(Step.UNBLOCK_PERSON, {"person": "Ada"}))
-    reply = all_in_words(to_json(ErrorReply(error.body())))
+    reply = with_advice_in_json(to_json(ErrorReply(error.body())))
     assert reply == {
         "error": {
             "code": "conflict",
@@ -126,5 +129,5 @@ def test_a_reply_says_the_next_step_in_words_and_by_its_name() -> None:
 def test_a_sentence_is_complete_without_its_step() -> None:
     notice = joined("no name is set", Notice("choose one", NextStep(Step.START)))
     assert str(notice) == "no name is set; choose one"
-    assert in_words(notice) == "no name is set; choose one; start it with `pkn up`"
-    assert in_words("as it is") == "as it is"
+    assert with_advice(notice) == "no name is set; choose one; start it with `pkn up`"
+    assert with_advice("as it is") == "as it is"

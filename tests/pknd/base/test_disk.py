@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from pknd.base.disk import Replacement, replace_file
+from pknd.base.disk import FileReplacement, replace_file
 
 
 @pytest.mark.parametrize("name", ["notes", "ä" * 127])
 def test_a_failure_leaves_the_old_file_and_nothing_else(tmp_path: Path, name: str) -> None:
     replace_file(tmp_path / name, b"old")
-    with pytest.raises(LookupError), Replacement(tmp_path / name) as new:
+    with pytest.raises(LookupError), FileReplacement(tmp_path / name) as new:
         new.file.write(b"half")
         raise LookupError
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {name: b"old"}

@@ -130,7 +130,7 @@ def test_levels_below_the_chosen_one_are_left_out_and_it_can_change() -> None:
 
 
 def test_the_file_is_private_and_rotated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(log, "FILE_BYTES", 2_000)
+    monkeypatch.setattr(log, "MAX_FILE_BYTES", 2_000)
     path = tmp_path / "pknd.log"
     log.configure(LogLevel.INFO, file=path)
     for number in range(200):
@@ -164,10 +164,10 @@ async def test_a_follower_that_does_not_read_costs_a_bounded_memory() -> None:
     async with aclosing(log.LogHistory().entries(lines=1, follow=True)) as entries:
         log.event("test.past")
         await anext(entries)
-        for number in range(log.HISTORY_EVENTS * 2):
+        for number in range(log.MAX_HISTORY_EVENTS * 2):
             log.event("test.many", number=number)
         await asyncio.sleep(0)
-        got = [await anext(entries) for _ in range(log.HISTORY_EVENTS)]
+        got = [await anext(entries) for _ in range(log.MAX_HISTORY_EVENTS)]
     assert got[0].fields == {"number": "0"}
 
 

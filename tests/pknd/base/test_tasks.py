@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from zeroconf import NotRunningException
 
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.storage.store.errors import DiskFull
 
 
@@ -23,7 +23,7 @@ async def test_a_loop_goes_on_after_a_full_disk_and_after_a_bug(caplog: pytest.L
             raise faults.pop(0)
         done.append("turn")
 
-    await kept_up("work", turn, pause=0.0)
+    await run_with_restarts("work", turn, min_backoff=0.0)
     assert done == ["turn"]
     failed = [entry.levelno for entry in caplog.records if entry.message == "daemon.loop_failed"]
     assert failed == [logging.WARNING, logging.ERROR, logging.ERROR]
@@ -42,7 +42,7 @@ async def test_a_loop_that_keeps_failing_is_ended_by_cancelling_and_leaves_the_o
 
     async with asyncio.timeout(10):
         async with asyncio.TaskGroup() as tasks:
-            task = tasks.create_task(kept_up("broken", broken, pause=0.0))
+            task = tasks.create_task(run_with_restarts("broken", broken, min_backoff=0.0))
             await tenth.wait()
             task.cancel()
 

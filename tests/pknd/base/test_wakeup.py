@@ -21,7 +21,7 @@ async def test_a_burst_is_gathered_into_one_turn() -> None:
     wakeup = Wakeup()
     wakeup.set()
     asyncio.get_running_loop().call_soon(wakeup.set)
-    assert await wakeup.wait(gather=0.001)
+    assert await wakeup.wait(debounce=0.001)
     assert not await wakeup.wait(0)
 
 

@@ -18,7 +18,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import DeviceId, raw_cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.recovery import KnownPerson, SelfState, recovery_records
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.storage import repair as module
 from pknd.storage.keys.device_record import save_device_record
 from pknd.storage.keys.secrets import write_private
@@ -144,7 +144,7 @@ def test_what_can_be_read_comes_back(
     damaged = (home / "pkn.db").read_bytes()
     with pytest.raises(StoreDamaged, match="damaged") as refused:
         Store.open(home)
-    assert "repair --yes`" in in_words(refused.value.hint)
+    assert "repair --yes`" in with_advice(refused.value.hint)
     before = contents(home)
     assert check(home).problem
     assert contents(home) == before

@@ -49,16 +49,16 @@ async def send_content(
     response.content_type = (
         content.media_type if _MEDIA_TYPE.fullmatch(content.media_type) else _FALLBACK_MEDIA_TYPE
     )
-    end = content.size if content.last is None else content.last
-    size = end - content.first
+    end = content.size if content.end is None else content.end
+    size = end - content.start
     # Also for a range over all. After a 200, Safari waits for all that lies before each jump.
-    if _parse_range(request) is not None and (content.size or content.first):
+    if _parse_range(request) is not None and (content.size or content.start):
         if not size:
             raise DomainError(
                 ErrorCode.BAD_RANGE, f"the content has {content.size} bytes", "ask for some of them"
             )
         response.set_status(206)
-        response.headers["Content-Range"] = f"bytes {content.first}-{end - 1}/{content.size}"
+        response.headers["Content-Range"] = f"bytes {content.start}-{end - 1}/{content.size}"
     response.headers["Accept-Ranges"] = "bytes"
     response.content_length = size
     if content.name is not None or policy is not None:

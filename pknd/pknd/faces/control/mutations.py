@@ -14,7 +14,7 @@ class Mutations:
     """The changing requests under way. A client that goes away ends its reading requests, but not these."""
 
     def __init__(self) -> None:
-        self._tasks = Tasks(failed=None)
+        self._tasks = Tasks(on_error=None)
 
     def shield(self, handler: Handler) -> Handler:
         """The handler as one that a client's going away does not stop halfway."""
@@ -26,4 +26,4 @@ class Mutations:
 
     async def close(self) -> None:
         """Wait for the acts under way; cancel what takes too long."""
-        await self._tasks.stop(grace=SHUTDOWN_SECONDS, patience=SHUTDOWN_SECONDS)
+        await self._tasks.stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)

@@ -17,10 +17,10 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.stream import StreamEvent
 from pknd.base import log
-from pknd.base.advice import all_in_words
+from pknd.base.advice import with_advice_in_json
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
-from pknd.base.version import replacement
+from pknd.base.version import program_replaced_error
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
@@ -50,7 +50,7 @@ class Streams:
     """Streams in progress; `close` ends them all, so that the daemon can stop at once."""
 
     def __init__(self) -> None:
-        self._tasks = Tasks(failed=None)
+        self._tasks = Tasks(on_error=None)
         self._is_closing = False
 
     async def respond(
@@ -87,7 +87,7 @@ class Streams:
     async def close(self) -> None:
         """Cancel the streams and wait until their work has ended."""
         self._is_closing = True
-        await self._tasks.stop(patience=SHUTDOWN_SECONDS)
+        await self._tasks.stop(timeout_s=SHUTDOWN_SECONDS)
 
     async def _finish_on_shutdown(self, response: web.StreamResponse) -> None:
         if self._is_closing and response.prepared:
@@ -149,7 +149,7 @@ def explain_error(error: Exception, request: web.Request) -> ErrorBody:
         return ErrorBody(code, f"{name} cannot be used: {error.strerror}", hint)
     error_id = log.failure("control.failed", error, method=request.method, path=request.path)
     fault = DomainError(ErrorCode.INTERNAL, f"pknd failed (error {error_id})", NextStep(Step.SHOW_LOG))
-    return (replacement() or fault).body()
+    return (program_replaced_error() or fault).body()
 
 
 def error_reply(body: ErrorBody) -> web.Response:
@@ -189,6 +189,6 @@ def _describe_http_error(error: web.HTTPException, request: web.Request) -> Erro
 
 
 def _encode_line(value: Json) -> bytes:
-    value = all_in_words(value)
+    value = with_advice_in_json(value)
     # Escapes of everything beyond ASCII: file names that are not UTF-8 survive as lone surrogates.
     return json.dumps(value, separators=(",", ":")).encode("ascii") + b"\n"

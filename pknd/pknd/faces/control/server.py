@@ -16,12 +16,12 @@ from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_H
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
-from pkn_system.home import SOCKET_LOOK_SECONDS
+from pkn_system.home import SOCKET_CHECK_SECONDS
 from pkn_system.interface import ControlListener
 from pknd.base import log
-from pknd.base.advice import KNOWS_VERBS, PROGRAM, in_words
+from pknd.base.advice import KNOWS_NEW_COMMANDS, PROGRAM, with_advice
 from pknd.base.errors import DomainError
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.faces.control.bindings import bind_all_routes
 from pknd.faces.control.mutations import Mutations
 from pknd.faces.control.remote_results import remote_results_middleware
@@ -77,7 +77,9 @@ async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Pat
         await runner.setup()
         await web.SockSite(runner, listeners[0].socket, backlog=_LISTEN_BACKLOG).start()
         tasks.begin(
-            kept_up("control socket", partial(_restore_deleted_socket, home, runner, _database_inode(home)))
+            run_with_restarts(
+                "control socket", partial(_restore_deleted_socket, home, runner, _database_inode(home))
+            )
         )
         yield home.socket
     finally:
@@ -93,7 +95,7 @@ async def _restore_deleted_socket(home: Home, runner: web.AppRunner, database_in
     """Listen anew when the socket's file is deleted, as by a cleaner of temporary files."""
     path = home.socket
     while True:
-        await asyncio.sleep(SOCKET_LOOK_SECONDS)
+        await asyncio.sleep(SOCKET_CHECK_SECONDS)
         # A thread would cost more than the look. A deleted or replaced home is no longer this daemon's.
         if not os.path.lexists(path) and _database_inode(home) == database_inode:
             for site in runner.sites:
@@ -139,10 +141,10 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
     if _ADMITTED_BY not in request:
         return
     response.headers.update(request[_ADMITTED_BY].proof)
-    problems = [in_words(problem) for problem in services.problems()]
+    problems = [with_advice(problem) for problem in services.problems()]
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_PATHS)
     if may_share and (warning := services.status.stale_readers_warning()):
-        problems.append(in_words(warning))
+        problems.append(with_advice(warning))
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)
 
@@ -162,5 +164,5 @@ async def require_same_user(request: web.Request, handler: Handler) -> web.Strea
         return response
     request[_ADMITTED_BY] = listener
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
-    KNOWS_VERBS.set(VERBS_HEADER in request.headers)
+    KNOWS_NEW_COMMANDS.set(VERBS_HEADER in request.headers)
     return await handler(request)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from pkn_system import system
 from pknd.base import log
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.base.wakeup import Wakeup
 from pknd.finding.news.service import NewsFeed
 from pknd.social.trust.view import CurrentView
@@ -140,15 +140,17 @@ class Notifications:
                     and await show(pending.notification)
                 ):
                     # With a full disk only the write is repeated, and not the notification.
-                    await kept_up("notified", partial(backlog.mark_shown, pending), pause=POLL_SECONDS)
+                    await run_with_restarts(
+                        "notified", partial(backlog.mark_shown, pending), min_backoff=POLL_SECONDS
+                    )
                     await asyncio.sleep(MIN_GAP_SECONDS)
-            is_woken = await wakeup.wait(POLL_SECONDS, gather=1)
+            is_woken = await wakeup.wait(POLL_SECONDS, debounce=1)
 
     async def _wait_for_quiet(self) -> None:
         started_at = self._env.monotonic()
         arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:
-            has_more = await arrivals.wait(0, gather=QUIET_SECONDS)
+            has_more = await arrivals.wait(0, debounce=QUIET_SECONDS)
             limit = _MAX_CATCH_UP_SECONDS if self._is_catching_up() else _MAX_BURST_SECONDS if has_more else 0
             if self._env.monotonic() - started_at >= limit:
                 return

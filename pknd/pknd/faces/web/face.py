@@ -24,7 +24,7 @@ from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUES
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import did_key
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.faces.news_words import describe_news
 from pknd.faces.services import Services
@@ -283,7 +283,7 @@ class Face:
             "way": link_for_hint,
             "news_entry": describe_news,
             "with_mentions": link_mentions,
-            "in_words": in_words,
+            "in_words": with_advice,
         }
         self._templates.globals |= {
             **{function.__name__: function for function in (icons.icon, icons.avatar, icons.tile)},

@@ -38,7 +38,7 @@ def _mention_line_in_version(
     if slot.value is not None:
         return slot.value
     text = read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
-    return "" if text is None else slot.keep(find_mention_line(view, version, text))
+    return "" if text is None else slot.store(find_mention_line(view, version, text))
 
 
 def find_mention_line(view: PeopleView, stored: StoredRecord, text: str) -> str:

@@ -188,7 +188,7 @@ class NewsFeed:
         reported_requests = {(request.id, request.reminded) for request in news.to_read}
         while True:
             if not news.left:
-                await wakeup.wait(gather=_DEBOUNCE_SECONDS)
+                await wakeup.wait(debounce=_DEBOUNCE_SECONDS)
             news = await self._load_unread(limit, bundled, circle, after=after, people_after=people_after)
             new_requests = [
                 request

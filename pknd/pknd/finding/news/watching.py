@@ -61,7 +61,7 @@ class WatchList:
                     put_watched(db, replace(old, target=new, former_key=None))
 
         while True:
-            await changed.wait(gather=_DEBOUNCE_SECONDS)
+            await changed.wait(debounce=_DEBOUNCE_SECONDS)
             if await store.read(self._find_outdated):
                 with suppress(DiskFull):
                     await store.write(update_watches)

@@ -144,7 +144,7 @@ class Enclosures:
         if (picture_ids := slot.value) is None:
             if len(picture_ids := await asyncio.to_thread(_find_embedded_pictures, text)) > MAX_PICTURES:
                 return []
-            slot.keep(picture_ids)
+            slot.store(picture_ids)
         pictures = {
             link: picture
             for link, cid in picture_ids.items()

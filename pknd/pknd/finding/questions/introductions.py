@@ -157,7 +157,7 @@ class Introductions:
         while True:
             await self._env.store.pause.wait()
             await self._clean_up_ended_offers()
-            await changed.wait(_CLEANUP_INTERVAL_SECONDS, gather=DEBOUNCE_SECONDS)
+            await changed.wait(_CLEANUP_INTERVAL_SECONDS, debounce=DEBOUNCE_SECONDS)
 
     async def _clean_up_ended_offers(self) -> None:
         store = self._env.store

@@ -117,7 +117,7 @@ class QuestionList:
                 for listed in self._find_questions(db, question_filter)
             ]
 
-        return slot.keep(await store.read(work)) if slot.value is None else slot.value
+        return slot.store(await store.read(work)) if slot.value is None else slot.value
 
     async def list_most_urgent(self, audience: str | None, limit: int) -> list[Question]:
         """Choose the user's answered questions, and then those that they can help with."""

@@ -115,7 +115,7 @@ class Relay:
                 )
             unfinished = await self._process_subjects(subjects)
             backoff = min(2 * backoff or _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS) if unfinished else 0
-            if await changed.wait(backoff or None, gather=DEBOUNCE_SECONDS):
+            if await changed.wait(backoff or None, debounce=DEBOUNCE_SECONDS):
                 backoff = 0
 
     async def _process_subjects(self, subjects: Collection[Cid]) -> set[Cid]:

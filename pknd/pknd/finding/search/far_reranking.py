@@ -46,7 +46,7 @@ class PausedQueries:
         self._queries = Memo(_MAX_PAUSED_QUERIES)
 
     def add(self, request: QueryRequest, resume: _Resume) -> None:
-        self._slot(request).keep((self._monotonic(), resume))
+        self._slot(request).store((self._monotonic(), resume))
 
     def get(self, request: QueryRequest) -> _Resume | None:
         paused = self._slot(request).value

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.values import value_class
-from pknd.base.worker import ONE_THREAD, Worker, WorkerFailed
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, Worker, WorkerFailed
 from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
@@ -18,7 +18,7 @@ _REQUEST_TIMEOUT_SECONDS = 120.0
 """For a request. It needs a tenth of a second, but other programs come first."""
 _MAX_DIMENSIONS = 4096
 _ENVIRONMENT = {
-    **ONE_THREAD,
+    **ONE_THREAD_ENVIRONMENT,
     # Otherwise glibc gives the arrays of each layer back to the system, and the next one faults them in.
     **dict.fromkeys(("MALLOC_MMAP_THRESHOLD_", "MALLOC_TRIM_THRESHOLD_"), str(16 * 1024 * 1024)),
 }

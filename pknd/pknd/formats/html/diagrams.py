@@ -65,7 +65,7 @@ class DiagramRenderer:
                 except WorkerFailed:
                     diagram_html = _fallback_html(source, "it takes too much time or memory")
                     expires_at = time.perf_counter() + _RETRY_SECONDS
-                slot.keep((diagram_html, expires_at), len(diagram_html))
+                slot.store((diagram_html, expires_at), len(diagram_html))
                 seconds_left -= time.perf_counter() - started_at
             chars_left -= len(diagram_html)
             return diagram_html

@@ -99,13 +99,13 @@ class Renderer:
             return FallbackHtml(await asyncio.to_thread(render_verbatim, text, task_mark))
         if _UNDRAWN_DIAGRAM in markup:
             return FallbackHtml(markup)
-        return markup if slot is None else slot.keep(markup, len(text) + len(markup))
+        return markup if slot is None else slot.store(markup, len(text) + len(markup))
 
     def _render(self, text: str, title: str, task_mark: str) -> str:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
         timeout_factor = min(max(len(text) / _CHARS_PER_TIMEOUT, 1), _MAX_TIMEOUT_FACTOR)
-        reply = self._worker.ask(json.dumps([text, title, task_mark]).encode(), patience=timeout_factor)
+        reply = self._worker.ask(json.dumps([text, title, task_mark]).encode(), timeout_factor=timeout_factor)
         return self._diagrams.draw_diagrams(reply.decode())
 
     async def close(self) -> None:

@@ -16,7 +16,7 @@ def verifying_tls_context() -> ssl.SSLContext:
     """Return the TLS settings for web servers. The first call blocks."""
     # Not `create_default_context`: from Python 3.13 on it refuses many companies' authorities.
     file = ssl.get_default_verify_paths().cafile
-    if file is not None and (system.authorities_in_file or _CERT_FILE_VARIABLE in os.environ):
+    if file is not None and (system.has_system_ca_file or _CERT_FILE_VARIABLE in os.environ):
         # truststore would read the same file again for each connection, on the event loop.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_default_certs()

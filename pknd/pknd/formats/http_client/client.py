@@ -16,7 +16,7 @@ from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.values import value_class
-from pknd.base.places import Place, place_of_host, place_of_ip
+from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
 from pknd.base.sizes import format_size
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.body import ACCEPTED_ENCODING, BadBody, TooLong, read_body, stream_body
@@ -69,7 +69,7 @@ class FetchResult:
 
     address: str
     moved_to: str | None
-    place: Place
+    place: NetworkScope
     is_private: bool
     media_type: str
     charset: str | None
@@ -95,7 +95,7 @@ class HttpClient:
         proxy: Callable[[], str] = lambda: "off",
         intranet: Callable[[], tuple[str, ...]] = tuple,
         resolver: Callable[[], AbstractResolver] = aiohttp.ThreadedResolver,
-        place_of: Callable[[str], Place] = place_of_ip,
+        place_of: Callable[[str], NetworkScope] = scope_of_ip,
     ) -> None:
         self._user_agent = user_agent
         self._proxy = proxy
@@ -110,7 +110,7 @@ class HttpClient:
         types: Collection[str] | None = None,
         limits: FetchLimits = _DEFAULT_LIMITS,
         validators: Validators = _NO_VALIDATORS,
-        found_in: Place = Place.THIS_MACHINE,
+        found_in: NetworkScope = NetworkScope.THIS_MACHINE,
         sink: BodySink | None = None,
         login: str | None = None,
     ) -> FetchResult:
@@ -210,13 +210,13 @@ class HttpClient:
             proxy = await asyncio.to_thread(proxy_for, url, self._proxy())
         except FetchError:
             # Private servers are tried directly in any case, so an unusable proxy stops only others.
-            if await self._place_behind_proxy(url.raw_host or "") is Place.INTERNET:
+            if await self._place_behind_proxy(url.raw_host or "") is NetworkScope.INTERNET:
                 raise
             proxy = None
         if proxy is None:
             return await send(None)
         place = await self._place_behind_proxy(url.raw_host or "")
-        if place is not Place.INTERNET:
+        if place is not NetworkScope.INTERNET:
             try:
                 return await send(None)
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
@@ -231,9 +231,9 @@ class HttpClient:
                 ErrorCode.UNREACHABLE, f"the proxy {proxy.host} is not reachable", "check the setting proxy"
             ) from error
 
-    async def _place_behind_proxy(self, host: str) -> Place:
+    async def _place_behind_proxy(self, host: str) -> NetworkScope:
         """Classify a host by its name and the local DNS, since a proxy does not say where it connects."""
-        places = [place_of_host(host, self.intranet())]
+        places = [scope_of_host(host, self.intranet())]
         with suppress(OSError):  # Only the proxy knows the name.
             async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
                 addresses = await self._resolver().resolve(host, family=socket.AF_UNSPEC)

@@ -8,40 +8,42 @@ from collections.abc import Callable
 from aiohttp import AddrInfoType
 from yarl import URL
 
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.http_client.failures import PRIVATE_ADDRESS_CODE, FetchError
 
 
 class NetworkGuard:
     """Guard of one fetch. It checks each IP address just before the connection."""
 
-    def __init__(self, place_of: Callable[[str], Place], found_in: Place, intranet: tuple[str, ...]) -> None:
+    def __init__(
+        self, place_of: Callable[[str], NetworkScope], found_in: NetworkScope, intranet: tuple[str, ...]
+    ) -> None:
         self._place_of = place_of
         self._intranet = intranet
         self._most_private_allowed = self._source_place = found_in
         self._host = ""
         self.is_private = False
-        self.used_places: list[Place] = []
+        self.used_places: list[NetworkScope] = []
         self.refusal: FetchError | None = None
 
     def begin_request(self, url: URL) -> None:
         """Begin a request. After the internet nothing nearer may follow."""
         self._host, self.refusal = url.host or "", None
         self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
-        if place_of_host(self._host, self._intranet) is Place.INTERNET:
+        if scope_of_host(self._host, self._intranet) is NetworkScope.INTERNET:
             # A public name's owner can point it at any machine. Only a certificate proves that it is theirs.
-            limit = Place.PRIVATE_NETWORK if url.scheme == "https" else Place.INTERNET
+            limit = NetworkScope.PRIVATE_NETWORK if url.scheme == "https" else NetworkScope.INTERNET
             self._most_private_allowed = min(self._source_place, limit)
 
-    def enter_network(self, place: Place) -> None:
+    def enter_network(self, place: NetworkScope) -> None:
         """Note the network of the request's server.
 
         Raises:
             FetchError: it is too near.
         """
-        self.is_private |= place is not Place.INTERNET
+        self.is_private |= place is not NetworkScope.INTERNET
         if place > self._most_private_allowed:
-            where = "this machine" if place is Place.THIS_MACHINE else "a private network"
+            where = "this machine" if place is NetworkScope.THIS_MACHINE else "a private network"
             hint = f"if it is a server of your own, add {self._host} to the setting intranet"
             raise FetchError(
                 PRIVATE_ADDRESS_CODE,

@@ -73,7 +73,7 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
 
     def handle_request(data: bytes) -> bytes:
         request = json.loads(data)
-        system.end_in_seconds(TIMEOUT_SECONDS)
+        system.set_exit_timer(TIMEOUT_SECONDS)
         file = io.BufferedReader(_PipedFile(pipes, request["size"]), _BUFFER_BYTES)
         try:
             return handlers[request["do"]](file, request)
@@ -83,7 +83,7 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
             pipes.send(FAILED, type(error).__name__.encode())
             return b""
         finally:
-            system.end_in_seconds(0)
+            system.set_exit_timer(0)
 
     pipes.serve(handle_request)
 

@@ -11,7 +11,7 @@ from typing import IO, cast
 
 from pkn_system import system
 from pknd.base.programs import find_program
-from pknd.base.worker import ONE_THREAD, ProcessKilled, is_kill
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, is_kill_status
 
 NICENESS = 10
 """A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
@@ -100,7 +100,7 @@ class ProgramOutput:
             raise RecognitionFailed("it takes too long")
         if status and self._stopped.is_set():
             raise RecognitionFailed("its reading was stopped")
-        if is_kill(status) or status == _FFMPEG_SIGTERM_STATUS:
+        if is_kill_status(status) or status == _FFMPEG_SIGTERM_STATUS:
             raise ProcessKilled
         if status:
             raise UnknownFormat
@@ -137,9 +137,9 @@ class ProgramRunner:
     @contextmanager
     def start(self, command: Sequence[str], input_chunks: Iterable[bytes] = ()) -> Iterator[ProgramOutput]:
         """Start a program that reads `input_chunks`. Raises MissingDependency if it does not start."""
-        environment = {**os.environ, **ONE_THREAD}
+        environment = {**os.environ, **ONE_THREAD_ENVIRONMENT}
         try:
-            process = system.start_apart(
+            process = system.start_detached(
                 command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL
             )
         except OSError as error:
@@ -148,7 +148,7 @@ class ProgramRunner:
         if self._closed.is_set():
             process.kill()
         # It has no input yet.
-        system.restrain(process.pid, NICENESS, _MAX_MEMORY_BYTES)
+        system.limit_resources(process.pid, NICENESS, _MAX_MEMORY_BYTES)
         output = ProgramOutput(process, input_chunks, self._closed)
         try:
             yield output

@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.records.recognised import Paragraph
 from pknd.base.programs import find_program
-from pknd.base.worker import ONE_THREAD, ProcessKilled, Worker, WorkerFailed
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.hub.download import (
     CONFIG_FILE,
     TOKENIZER_FILE,
@@ -86,7 +86,7 @@ class Whisper:
             str(folder),
             seconds=_WINDOW_TIMEOUT_SECONDS,
             idle_seconds=_IDLE_SECONDS,
-            environment=ONE_THREAD,
+            environment=ONE_THREAD_ENVIRONMENT,
         )
 
     def recognise(

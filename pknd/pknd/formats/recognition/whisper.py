@@ -152,7 +152,7 @@ def _mel_filters(count: int) -> Floats:
 
 
 def serve(pipes: Pipes, folder: str) -> None:
-    system.restrain(os.getpid(), NICENESS, _MAX_MEMORY_BYTES)
+    system.limit_resources(os.getpid(), NICENESS, _MAX_MEMORY_BYTES)
     try:
         model = WhisperModel(Path(folder))
         # Libraries load some parts at their first use, which confinement would forbid.

@@ -68,7 +68,7 @@ class Media:
                 version, lambda payload, read_range: self.reader.read_layout(kind, read_range, payload.size)
             )
             if layout is not None and layout.problem is not ExtractionProblem.READER:
-                slot.keep(layout)
+                slot.store(layout)
         return layout
 
     async def document_picture(self, version: StoredRecord, number: str) -> tuple[str, bytes] | None:
@@ -169,7 +169,7 @@ class Media:
         if (cached := slot.value) is None:
             if not await self._store.read(lambda db: is_complete(db, version.rowid)):
                 return None
-            cached = slot.keep((await self._read_in_thread(version, read),))
+            cached = slot.store((await self._read_in_thread(version, read),))
         return cached[0]
 
     async def _read_in_thread(

@@ -106,7 +106,7 @@ class ErasedWorkSaver:
             for duplicate, first in await store.read(duplicate_copies):
                 await self._delete_duplicate(duplicate, first)
             wakeup = arrived if self._is_waiting else changed
-            await wakeup.wait(None if is_done else _RETRY_SECONDS, gather=_BATCH_DELAY_SECONDS)
+            await wakeup.wait(None if is_done else _RETRY_SECONDS, debounce=_BATCH_DELAY_SECONDS)
 
     def _items_with_late_edits(self, db: sqlite3.Connection) -> set[Cid]:
         versions = (version.record for version in late_versions(db, undrafted=True))

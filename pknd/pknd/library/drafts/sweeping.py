@@ -66,7 +66,7 @@ class DraftSweeper:
                 await self._withdraw_stranded_files(item)
                 await self._sweep_files(item)
             wakeup = all_changes if draft_ids or items else draft_changes
-            await wakeup.wait(min(self._retry_delays, default=None), gather=_GATHER_SECONDS)
+            await wakeup.wait(min(self._retry_delays, default=None), debounce=_GATHER_SECONDS)
 
     async def _sweep_draft(self, draft_id: str) -> None:
         drafts, store = self._drafts, self._env.store

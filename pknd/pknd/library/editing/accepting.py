@@ -149,9 +149,9 @@ class SuggestionDecider:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
             self._checked_pages = checked_pages
             if any(record.item_id not in checked_pages for record in pending_edits):
-                await changed_or_files.wait(_RETRY_SECONDS, gather=_GATHER_SECONDS)
+                await changed_or_files.wait(_RETRY_SECONDS, debounce=_GATHER_SECONDS)
             else:
-                await changed.wait(gather=_GATHER_SECONDS)
+                await changed.wait(debounce=_GATHER_SECONDS)
 
     def _find_pending_edits(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
         keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)

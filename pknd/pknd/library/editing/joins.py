@@ -71,7 +71,7 @@ class JoinPublisher:
             delay = min(self._deadlines.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
             wakeup = commits if any(state.text_merge.awaited for state in states) else record_changes
-            await wakeup.wait(None if delay == math.inf else max(delay, 0), gather=_GATHER_SECONDS)
+            await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_GATHER_SECONDS)
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
         by_circle = {

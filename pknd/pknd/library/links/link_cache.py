@@ -63,7 +63,7 @@ class LinkCache:
     def scan_links(self, text: str) -> tuple[str, ...]:
         """List the links in a text, as written. The result is cached by the text alone."""
         slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text))
-        return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
+        return slot.store(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
         """Map each link in a record's text to the id of its target item. The result is cached."""
@@ -71,7 +71,7 @@ class LinkCache:
         if slot.value is not None:
             return slot.value
         targets = targets_in(db, record, text or "", self.scan_links)
-        return slot.keep(targets, _LINK_CHARS * len(targets))
+        return slot.store(targets, _LINK_CHARS * len(targets))
 
     def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> OutgoingLinks:
         slot: Slot[OutgoingLinks] = self._slot("outgoing", record.id, text is None)
@@ -86,7 +86,7 @@ class LinkCache:
         outgoing = OutgoingLinks(
             ids, linked, targets, missing_page_links(db, record, text or "", targets, self.scan_links)
         )
-        return slot.keep(outgoing, _LINK_CHARS * (len(ids) + len(targets) + len(outgoing.missing)))
+        return slot.store(outgoing, _LINK_CHARS * (len(ids) + len(targets) + len(outgoing.missing)))
 
     def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> IncomingLinks:
         slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
@@ -120,7 +120,7 @@ class LinkCache:
             for record, body in _load_items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
         )
         incoming = IncomingLinks(backlinks, len(rows), tuple(cuttings), tuple(annexes))
-        return slot.keep(incoming, _LINK_CHARS * (len(backlinks) + len(cuttings)))
+        return slot.store(incoming, _LINK_CHARS * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:
         return self._memo.slot(key, stamp=self._change_count)

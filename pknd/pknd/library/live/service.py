@@ -17,7 +17,7 @@ from pkn_protocol.records.limits import MAX_CO_WRITERS
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.base.tasks import kept_up
+from pknd.base.tasks import run_with_restarts
 from pknd.base.wakeup import Wakeup
 from pknd.library.editing.plan import SharedEdit
 from pknd.library.items import Items
@@ -140,7 +140,7 @@ class LiveEditing:
                 self._env, self._people, self.colleagues, page, drafts, is_reconnecting=is_reconnecting
             )
             self._rooms[item] = room
-            self.colleagues.tasks.begin(kept_up("live", room.run))
+            self.colleagues.tasks.begin(run_with_restarts("live", room.run))
         return room
 
     async def _close_if_empty(self, room: Room) -> None:
@@ -228,7 +228,7 @@ class LiveEditing:
             }
             for item in list(self._last_published):
                 await self._merge_concurrent(item)
-            await (self._changed if self._last_published else self._has_work).wait(gather=_DEBOUNCE_SECONDS)
+            await (self._changed if self._last_published else self._has_work).wait(debounce=_DEBOUNCE_SECONDS)
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
         room, visits = self._rooms.get(message.item), 0

@@ -21,7 +21,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.traces.changes import reader_of
@@ -73,7 +73,7 @@ class WebPageFetcher:
     async def fetch(self, url: str) -> WebPage:
         """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
         host = parse_web_address(url).host or ""
-        is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
+        is_private = scope_of_host(host, self._client.intranet()) is not NetworkScope.INTERNET
         try:
             response = await self._client.fetch(url, types=_ACCEPTED_TYPES, limits=_FETCH_LIMITS)
         except FetchError as error:

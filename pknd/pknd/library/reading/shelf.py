@@ -68,7 +68,7 @@ class Shelf:
 
     async def run(self) -> None:
         while True:
-            await self._changed.wait(gather=_SAVE_DELAY_SECONDS)
+            await self._changed.wait(debounce=_SAVE_DELAY_SECONDS)
             with suppress(DiskFull):
                 await self._save(await self._load_state())
 

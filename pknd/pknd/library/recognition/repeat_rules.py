@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.recognised import POSITIONS_PER_PAGE, SCAN, RecognisedText, recognition_kind_of
 from pkn_protocol.teams.sections import followed_team
-from pknd.base.advice import RECOGNISE_AGAIN
+from pknd.base.advice import RECOGNISE_AGAIN_COMMAND
 from pknd.library.links.companion_files import companion_files, is_transcript
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
@@ -26,7 +26,7 @@ from pknd.storage.store.records.versions import state_records_of
 ERASED_MESSAGE = "an admin has erased words or comments of it, so only a new upload is recognised"
 NEEDS_CONSENT_MESSAGE = (
     "an admin has erased words in its team, so reading it needs your yes;"
-    f' choose "Recognise again" on its page, or name it to `{RECOGNISE_AGAIN}`'
+    f' choose "Recognise again" on its page, or name it to `{RECOGNISE_AGAIN_COMMAND}`'
 )
 
 

@@ -24,7 +24,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.recognised import SCAN, recognition_kind_of
 from pknd.base.errors import DomainError
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.repeat_rules import TeamErasures, repeat_refusal_reason
@@ -64,7 +64,7 @@ class RecognitionService:
             settings = _RECOGNITION_SETTINGS(self._config.config)
             try:
                 if self._config.config.recognise != OFF:
-                    tasks.begin(kept_up("recognition", self._run_session))
+                    tasks.begin(run_with_restarts("recognition", self._run_session))
                 while settings == _RECOGNITION_SETTINGS(self._config.config):
                     await changed.wait()
             finally:

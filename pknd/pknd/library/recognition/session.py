@@ -106,7 +106,7 @@ class RecognitionSession:
                     await self._process_file(file)
                 await changed.wait(
                     _RECHECK_SECONDS if self._paused_until or self.missing_pack else None,
-                    gather=_GATHER_SECONDS,
+                    debounce=_GATHER_SECONDS,
                 )
         finally:
             await self.engines.close()

@@ -88,7 +88,7 @@ class QuoteService:
             slot: Slot[str] = self.memo.slot(("found", quote), stamp=passages.digest)
             if (words := slot.value) is None:
                 span = passages.find(to_record_quote(quote))
-                words = slot.keep(passages.text[slice(*span)] if span else "", 3 * len(quote.exact))
+                words = slot.store(passages.text[slice(*span)] if span else "", 3 * len(quote.exact))
             return with_quote_state(quote, words, item)
 
         def locate_all() -> ItemDetail:
@@ -122,7 +122,7 @@ class QuoteService:
             from pknd.formats.html.sanitizer import sanitize_html  # A daemon starts without nh3.
 
             # Links keep the words that were written. The title of a target may be a secret of this reader.
-            return passages_slot.keep(
+            return passages_slot.store(
                 QuotableText(text_of_html(sanitize_html(markup, lambda _: None))), 10 * len(markup)
             )
 

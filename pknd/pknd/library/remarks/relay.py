@@ -56,7 +56,7 @@ class RemarkRelay:
                 if not records:
                     break
                 self._announce(records)
-            await changed.wait(gather=_GATHER_SECONDS)
+            await changed.wait(debounce=_GATHER_SECONDS)
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author

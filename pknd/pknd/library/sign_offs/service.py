@@ -106,7 +106,7 @@ class SignOffService:
         """List the read requests for the inbox. The list is cached, because every view shows its count."""
         store = self._env.store
         slot: Slot[ToRead] = self._inbox_cache.slot(None, stamp=store.changes.count(*_INBOX_TOPICS))
-        return slot.value or slot.keep(
+        return slot.value or slot.store(
             await store.read(partial(list_inbox_requests, files=store.files, view=self._publisher.people))
         )
 

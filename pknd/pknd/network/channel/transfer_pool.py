@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from pknd.base.threads import background_threads, over
+from pknd.base.threads import background_threads, wait_for_thread
 from pknd.network.channel.errors import ConnectionClosed
 
 
@@ -83,7 +83,7 @@ class TransferPool:
                 if not job.is_finished:
                     job.future = loop.create_future()
                     job.future.add_done_callback(_ignore_exception)
-                    await over(job.future)
+                    await wait_for_thread(job.future)
             raise
         finally:
             job.timer.cancel()

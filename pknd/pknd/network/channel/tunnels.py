@@ -15,7 +15,7 @@ from yarl import URL
 from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.proxies import proxy_for
 from pknd.storage.config.settings import Config
@@ -93,7 +93,7 @@ async def find_tunnel(
         ProxyFailed: the environment names something that is no HTTP proxy.
     """
     settings = config()
-    if not is_public(host) and place_of_host(host, settings.intranet or ()) is not Place.INTERNET:
+    if not is_public(host) and scope_of_host(host, settings.intranet or ()) is not NetworkScope.INTERNET:
         return None
     try:
         # This also refuses the line breaks that a name in an invitation could have.

@@ -79,7 +79,7 @@ class BlockProvider:
         except OriginalChanged as error:
             log.event("block.original_changed", path=str(error.path))
             return None
-        return None if block is None else slot.keep(block)
+        return None if block is None else slot.store(block)
 
     async def give_small(self, connection: Connection, get: m.Get) -> m.Blocks:
         """Return the small blocks that the peer may have, as many as fit into one reply."""

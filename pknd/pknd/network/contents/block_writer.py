@@ -14,7 +14,7 @@ from contextlib import suppress
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.values import value_class
-from pknd.base.threads import over
+from pknd.base.threads import wait_for_thread
 from pknd.base.wakeup import Wakeup
 from pknd.network.contents.fetched_item import FetchedItem
 from pknd.storage.environment import Environment
@@ -118,12 +118,14 @@ class BlockWriter:
         """
         try:
             if self._write_task is not None:
-                await over(self._write_task)
+                await wait_for_thread(self._write_task)
                 if not self._write_task.cancelled():
                     self._write_task.exception()  # told to `run`, if that was not cancelled
         finally:
             if self._pending_syncs:
-                await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._pending_syncs.values()))))
+                await wait_for_thread(
+                    asyncio.ensure_future(asyncio.to_thread(wait, list(self._pending_syncs.values())))
+                )
             for received in (*self._waiting, *self._group):
                 if isinstance(received.block, PartialFile):
                     received.block.close(keep=not self._item.is_gone)

@@ -153,7 +153,7 @@ class Fetcher:
         """By row and id, since a row can pass to another record, and a record to another row."""
         self._skipped_records: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
-        self._tasks = Tasks(failed=None)
+        self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
         self.withheld = WithheldTexts(BACKGROUND_INTERVAL_S)
@@ -194,7 +194,7 @@ class Fetcher:
             )
             if self._wake.is_set() or not active:
                 delays = (round_.due_at - clock() for round_ in waiting)
-                await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), gather=_GATHER_S)
+                await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), debounce=_GATHER_S)
             await self._wait_for_records()
             new_rounds = [
                 _FetchRound(BACKGROUND_INTERVAL_S, [], peer)

@@ -78,7 +78,7 @@ class MembershipRequests:
     async def run(self) -> None:
         """Tell admins that the user has left their circles, once a connection and change."""
         while True:
-            await self._wakeup.wait(gather=_DEBOUNCE_SECONDS)
+            await self._wakeup.wait(debounce=_DEBOUNCE_SECONDS)
             await self._env.store.pause.wait()
             for circle in await self._env.store.read(self._circles_to_leave):
                 version = membership(circle).version()

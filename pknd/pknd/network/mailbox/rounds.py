@@ -33,7 +33,7 @@ from pkn_protocol.mailbox.writing import (
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.teams.team import Team
-from pknd.base.version import AGENT
+from pknd.base.version import PEER_AGENT
 from pknd.network.mailbox.evidence import record_deliveries, record_member_activity
 from pknd.network.mailbox.large_files import get_inner_record, post_parts
 from pknd.network.mailbox.letters import write_letters
@@ -266,7 +266,7 @@ class RoundRunner:
             local_state = replace(
                 local_state, stored_records=(await self._read_local_state(local_state.team)).stored_records
             )
-        if receipt := await asyncio.to_thread(plan_receipt, self._make_shelf(local_state), AGENT):
+        if receipt := await asyncio.to_thread(plan_receipt, self._make_shelf(local_state), PEER_AGENT):
             await storage.post_message(FileKind.RECEIPT, *receipt)
         return posting
 

@@ -23,7 +23,7 @@ from pkn_protocol.teams import changes as acts
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.mailbox.alerts import mailbox_alerts
 from pknd.network.mailbox.box import MAX_LISTED, ROUND_INTERVAL_SECONDS, Mailbox
@@ -342,7 +342,7 @@ class MailboxService:
         return True
 
     async def _run_mailbox(self, box: Mailbox) -> None:
-        await kept_up("mailbox", box.run, pause=ROUND_INTERVAL_SECONDS)
+        await run_with_restarts("mailbox", box.run, min_backoff=ROUND_INTERVAL_SECONDS)
         await self._remove_mailbox(box)
 
     async def _remove_mailbox(self, box: Mailbox) -> None:

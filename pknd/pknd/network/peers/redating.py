@@ -66,7 +66,7 @@ class DateRepairer:
             )
 
         while True:
-            await self._wakeup.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
+            await self._wakeup.wait(_CHECK_SECONDS, debounce=_GATHER_SECONDS)
             if await self._may_repair() and await env.store.read(is_due):
                 # Peers may know of an erasure or a removal that forbids the copies.
                 await self._sync.wait_until_caught_up(_CATCH_UP_SECONDS, compared=True)

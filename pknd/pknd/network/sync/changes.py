@@ -78,7 +78,7 @@ class ChangeExchange:
     async def run(self) -> None:
         while True:
             await self.write_due_changes()
-            await self._upkeep_due.wait(gather=_GATHER_SECONDS)
+            await self._upkeep_due.wait(debounce=_GATHER_SECONDS)
 
     async def stop(self) -> None:
         await self._tasks.stop()
@@ -237,7 +237,7 @@ class ChangeExchange:
                             sent_offers[circle] = offer
                         else:
                             timeout, backoff = backoff, min(2 * backoff, _RESYNC_SECONDS)
-                await wakeup.wait(timeout, gather=_GATHER_SECONDS)
+                await wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
     def _describe_offer(self, team: Team, person: AuthorId) -> object:
         """Describe what a person would get, by a value that changes with it; None for nothing."""

@@ -42,7 +42,7 @@ async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callab
             for part in in_parts(blocks):
                 await peer.connection.send(Grants(part))
                 await asyncio.sleep(_SEND_INTERVAL_SECONDS)
-        await peer.retractions_due.wait(gather=_SEND_INTERVAL_SECONDS)
+        await peer.retractions_due.wait(debounce=_SEND_INTERVAL_SECONDS)
 
 
 def sealed_blocks(blocks: Sequence[bytes]) -> list[bytes]:

@@ -64,7 +64,8 @@ class LeadKeeper:
             await self._update()
             await self._forget_former_leads()
             await self._wakeup.wait(
-                _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS, gather=_GATHER_SECONDS
+                _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS,
+                debounce=_GATHER_SECONDS,
             )
 
     async def _update(self) -> None:

@@ -26,7 +26,7 @@ from pkn_protocol.sync.wants import Floor, PairKey
 from pkn_protocol.trust.leads import Partners
 from pknd.base import log
 from pknd.base.listeners import Listeners
-from pknd.base.tasks import Tasks, kept_up, note_failure
+from pknd.base.tasks import Tasks, record_failure, run_with_restarts
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
@@ -534,12 +534,12 @@ class Sync:
     def _on_store_failed(self, effect: e.StoreBatch, error: Exception) -> None:
         """As when the disk is full: a comparison after a while brings what was not kept."""
         log.failure("sync.not_stored", error, records=len(effect.blocks))
-        note_failure("receiving", error)
+        record_failure("receiving", error)
         self._answer_node(effect, e.NotStored())
 
     async def _notify_received(self, result: IngestResult, connection: Connection | None) -> None:
         if result.added:
-            await self.received.tell(result, connection)
+            await self.received.notify(result, connection)
 
     async def _refresh_people_if_changed(self, result: IngestResult) -> None:
         if result.people_changed:
@@ -553,10 +553,10 @@ class Sync:
         while True:
             await self._vouch_received.wait()
             for _ in range(_MAX_BURST_WAITS):
-                if not await self._vouch_received.wait(0, gather=_BURST_GAP_SECONDS):
+                if not await self._vouch_received.wait(0, debounce=_BURST_GAP_SECONDS):
                     break
             # Nothing else would repeat this, and a withdrawn vouch would count on.
-            await kept_up(
+            await run_with_restarts(
                 "trust", partial(self._refresh_people_if_changed, IngestResult(people_changed=True))
             )
 
@@ -603,7 +603,7 @@ class Sync:
                 await self._refresh()
             except Exception as error:
                 log.failure("sync.refresh_failed", error)
-                note_failure("sync", error)
+                record_failure("sync", error)
                 continue
             if are_grants_due:
                 self._run_effects(self._node.grants_due(self._env.now()))

@@ -66,7 +66,7 @@ class RecoveryWriter:
     async def run(self) -> None:
         """Write what is due, as long as the daemon runs."""
         while True:
-            await self._wakeup.wait(gather=DEBOUNCE_S)
+            await self._wakeup.wait(debounce=DEBOUNCE_S)
             scopes, self._published_scopes = self._published_scopes, set()
             force = self._env.random() < DECOY_PROBABILITY and await self._has_shared_scope(scopes)
             await self._write_if_due(force=force)
@@ -84,7 +84,7 @@ class RecoveryWriter:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while await self._env.store.read(lambda db: self._seconds_until_due(db, False)) != 0:
-                    await self._wakeup.wait(gather=DEBOUNCE_S)
+                    await self._wakeup.wait(debounce=DEBOUNCE_S)
 
     def _seconds_until_due(self, db: sqlite3.Connection, force: bool) -> float | None:
         """Return the seconds until the state is due; None if it need not be written."""

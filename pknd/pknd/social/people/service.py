@@ -241,7 +241,7 @@ class People:
             await self._env.store.write(
                 lambda db: queue_newest_as_news(db, author, after=trust_ended_at, now=now)
             )
-        await self.changed.tell()
+        await self.changed.notify()
         return await self._describe(author)
 
     async def untrust(self, ref: str) -> Person:
@@ -262,7 +262,7 @@ class People:
 
         withdrawn = await self._write_withdrawing_vouch(author, withdraw_trust)
         await self.refresh()
-        await self.changed.tell()
+        await self.changed.notify()
         return replace(await self._describe(author), vouch_withdrawn=withdrawn)
 
     async def block(self, ref: str) -> Person:
@@ -290,7 +290,7 @@ class People:
             raise DomainError(ErrorCode.CONFLICT, f"{self.view.name(author)[0]} is not blocked")
         await self._env.store.write(lambda db: withdraw_opinion(db, author, self._env.now()))
         await self.refresh()
-        await self.changed.tell()
+        await self.changed.notify()
         return await self._describe(author)
 
     async def vouch(self, ref: str, *, withdraw: bool) -> Person:
@@ -368,14 +368,14 @@ class People:
         if await store.pause.allow(
             *(_key_permission_id(circle, reader) for circle in circles for reader in view.readers(circle))
         ):
-            await self.changed.tell()
+            await self.changed.notify()
 
     async def on_circles_changed(self, grants: Sequence[Record]) -> None:
         """Take note of new rosters and choices of named circles; give the grants to members."""
         await self.refresh()
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
-        await self.changed.tell()
+        await self.changed.notify()
 
     async def _resolve_person(self, ref: str) -> AuthorId:
         view = self.view

@@ -20,7 +20,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.storage.backup.create import make_backup
@@ -135,7 +135,7 @@ class _ProgressPrinter:
 
 def _error_fields(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
     if isinstance(error, DomainError):
-        return {"code": error.code, "message": error.message, "hint": in_words(error.hint)}
+        return {"code": error.code, "message": error.message, "hint": with_advice(error.hint)}
     if isinstance(error, sqlite3.Error):
         return {"code": "system", "message": f"the database cannot be read: {error}", "hint": "try again"}
     name = f"{error.filename}: " if error.filename is not None else ""

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.base.disk import Replacement, set_aside
+from pknd.base.disk import FileReplacement, set_aside
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import (
     incomplete_backup_path,
@@ -87,7 +87,7 @@ def make_backup(
         )
     _check_target(target)
     # It is encrypted, so its folder's rights will do.
-    with Replacement(target, private=system.private_files_travel) as replacement:
+    with FileReplacement(target, private=system.private_files_are_portable) as replacement:
         file = replacement.file
         with _snapshot_database(home, progress) as (db, copy):
             device_record = device_block(db, DeviceId(device_key.public))

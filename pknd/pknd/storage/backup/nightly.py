@@ -9,8 +9,8 @@ from typing import Any
 
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
-from pknd.base.errors import DomainError, summarised
-from pknd.base.version import replacement
+from pknd.base.errors import DomainError, summarise_error
+from pknd.base.version import program_replaced_error
 from pknd.storage.backup.completeness import incomplete_backup_alerts
 from pknd.storage.backup.program import run_backup
 from pknd.storage.config.file import ConfigFile
@@ -65,7 +65,11 @@ class NightlyBackups:
         try:
             report = await run_backup("add", self._env.home, state.folder)
         except (DomainError, OSError) as failure:
-            error = failure if isinstance(failure, DomainError) else (replacement() or summarised(failure))
+            error = (
+                failure
+                if isinstance(failure, DomainError)
+                else (program_replaced_error() or summarise_error(failure))
+            )
             log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=error.line())
             return error
         value = {"folder": state.folder, "made": now}

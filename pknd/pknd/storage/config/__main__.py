@@ -17,7 +17,7 @@ from pkn_protocol.control.errors import ErrorCode, ErrorReply
 from pkn_protocol.control.status import Setting, Settings
 from pkn_system import system
 from pkn_system.home import home_folder
-from pknd.base.advice import all_in_words
+from pknd.base.advice import with_advice_in_json
 from pknd.base.errors import DomainError
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.home import Home, open_home
@@ -38,7 +38,7 @@ def main(arguments: Sequence[str]) -> int:
         return _report_error(error)
     except OSError as error:
         return _report_error(DomainError("system", f"{error.filename}: {error.strerror}", "check its owner"))
-    print(json.dumps(all_in_words(to_json(reply))))
+    print(json.dumps(with_advice_in_json(to_json(reply))))
     return 0
 
 
@@ -61,7 +61,7 @@ def _run_action(folder: Path, action: str, operands: Sequence[str]) -> Setting |
 
 
 def _report_error(error: DomainError) -> int:
-    print(json.dumps(all_in_words(to_json(ErrorReply(error.body())))))
+    print(json.dumps(with_advice_in_json(to_json(ErrorReply(error.body())))))
     return 1
 
 

@@ -253,7 +253,7 @@ class ChangeNotifier:
         while not (answer if isinstance(answer := condition(), bool) else await answer):
             if loop.time() >= deadline:
                 return False
-            await wakeup.wait(deadline - loop.time(), gather=gather)
+            await wakeup.wait(deadline - loop.time(), debounce=gather)
         return True
 
     def collect(self, *, is_commit: bool) -> None:

@@ -18,7 +18,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - for programs that have no environment
 )
-from pknd.base.tasks import note_failure
+from pknd.base.tasks import record_failure
 from pknd.base.threads import release_free_memory
 from pknd.storage.store.changes import ChangeNotifier, Topic
 from pknd.storage.store.contents.files import BlockFiles
@@ -228,7 +228,7 @@ class Store:
                 await self.back_up()
         except Exception as error:
             log.event("store.maintenance_failed", LogLevel.WARNING, error=str(error))
-            note_failure("daily copy", error)
+            record_failure("daily copy", error)
 
     async def close(self) -> None:
         """Finish all accepted writes, then close."""

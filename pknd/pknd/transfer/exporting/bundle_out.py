@@ -20,7 +20,7 @@ from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
 from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base.disk import (
-    Replacement,
+    FileReplacement,
     set_aside,
 )
 from pknd.base.errors import DomainError
@@ -69,7 +69,7 @@ class BundleExport:
         temp_path = path.with_name(f".{path.name[:50]}.{self._env.random_bytes(4).hex()}.part")
         fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         try:
-            with await asyncio.to_thread(Replacement, path, part=temp_path) as replacement:
+            with await asyncio.to_thread(FileReplacement, path, part=temp_path) as replacement:
                 bundle = _BundleWriter(
                     self._env, replacement.file, scopes, request.since or 0, fetcher.missing
                 )

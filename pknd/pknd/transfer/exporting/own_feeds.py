@@ -24,7 +24,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
 from pkn_protocol.media_types import suffix_for
 from pknd.base.disk import (
-    Replacement,
+    FileReplacement,
     replace_file,
     set_aside,
 )
@@ -104,7 +104,7 @@ class FeedExport:
         try:
             content = await self._writer.items.payload(item.id, timeout_s=_FETCH_TIMEOUT_S, saves=True)
             async with aclosing(content.chunks) as chunks:
-                with Replacement(path) as replacement:
+                with FileReplacement(path) as replacement:
                     async for chunk in chunks:
                         await asyncio.to_thread(replacement.file.write, chunk)
                     replacement.commit(sync=False)

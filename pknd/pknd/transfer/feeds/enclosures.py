@@ -18,7 +18,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import capture_file
@@ -60,7 +60,7 @@ class _DownloadPlan:
     title: str
     enclosure: StoredEnclosure | None  # None if only the transcript is wanted
     transcript_urls: list[str]
-    found_in: Place
+    found_in: NetworkScope
     feed_url: str | None
     existing_download: Record | None
     existing_transcript: Record | None
@@ -221,7 +221,9 @@ def _plan_download(
     feed = None if feed_info is None else feed_by_number(db, feed_info[0])
     # A feed of the internet must not send the daemon into the user's network.
     place = (
-        Place.INTERNET if feed is None else place_of_host(parse_web_address(feed.url).host or "", intranet)
+        NetworkScope.INTERNET
+        if feed is None
+        else scope_of_host(parse_web_address(feed.url).host or "", intranet)
     )
     enclosure, existing_download = None if request.transcript else enclosures[number - 1], None
     if enclosure is not None:

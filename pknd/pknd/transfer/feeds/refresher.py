@@ -15,7 +15,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import parse_web_address, with_login
@@ -146,7 +146,7 @@ class FeedRefresher:
             DomainError: there is none.
         """
         url = address
-        response, facts = await self._fetch_new_address(url, Place.THIS_MACHINE)
+        response, facts = await self._fetch_new_address(url, NetworkScope.THIS_MACHINE)
         if facts is not None and not facts.is_feed and facts.feeds:
             url = facts.feeds[0]
             response, facts = await self._fetch_new_address(url, response.place)
@@ -160,7 +160,9 @@ class FeedRefresher:
         # The target of a temporary redirect may work only for minutes.
         return _with_validators(StoredFeed(0, response.moved_to or url, problem=notice), response), facts
 
-    async def _fetch_new_address(self, url: str, found_in: Place) -> tuple[FetchResult, FeedFacts | None]:
+    async def _fetch_new_address(
+        self, url: str, found_in: NetworkScope
+    ) -> tuple[FetchResult, FeedFacts | None]:
         parse_web_address(url)
         async with self._host_locks[_host(url)]:
             try:
@@ -207,7 +209,7 @@ class FeedRefresher:
             # "Not modified" would prevent the move, or let the entries of a quiet feed expire.
             feed = replace(feed, etag=None, modified=None)
         try:
-            response, facts = await self._fetch_feed(feed, Place.THIS_MACHINE)
+            response, facts = await self._fetch_feed(feed, NetworkScope.THIS_MACHINE)
             if facts is not None:
                 response, facts, notice = await self._follow_move(feed, response, facts)
             if facts is None and response.data is not None:
@@ -296,7 +298,9 @@ class FeedRefresher:
             return refuse_move(_MISSING_LOGIN_REASON)
         return replace(new_response, moved_to=new_response.moved_to or url), new_facts, None
 
-    async def _fetch_feed(self, feed: StoredFeed, found_in: Place) -> tuple[FetchResult, FeedFacts | None]:
+    async def _fetch_feed(
+        self, feed: StoredFeed, found_in: NetworkScope
+    ) -> tuple[FetchResult, FeedFacts | None]:
         """Fetch a feed; without facts where it has not changed, or cannot be read."""
         response = await self._client.fetch(
             feed.url,
@@ -360,4 +364,4 @@ def _host(url: str) -> str:
 
 
 def _is_local_url(url: str) -> bool:
-    return place_of_host(_host(url)) is Place.THIS_MACHINE
+    return scope_of_host(_host(url)) is NetworkScope.THIS_MACHINE

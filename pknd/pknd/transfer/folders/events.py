@@ -43,7 +43,7 @@ class FolderWatcher:
         from watchfiles._rust_notify import RustNotify
 
         # One watch a folder leaves out what imports leave out.
-        is_recursive = system.watches_trees
+        is_recursive = system.has_recursive_watches
         paths = [root] if is_recursive else [folder for folder in sorted(folders) if is_utf8_path(folder)]
         self._root, self._root_identity = root, _folder_identity(root) if is_recursive else None
         self._notify = RustNotify(paths, False, False, 0, is_recursive, False)
@@ -61,7 +61,7 @@ class FolderWatcher:
         from watchfiles import Change
 
         system.lower_thread_priority()
-        is_recursive = system.watches_trees
+        is_recursive = system.has_recursive_watches
         with self._notify:
             while not self._stop.is_set():
                 try:

@@ -29,8 +29,8 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.base.tasks import kept_up
-from pknd.base.threads import from_any_thread
+from pknd.base.tasks import run_with_restarts
+from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
@@ -218,7 +218,7 @@ class FolderFollower:
     async def run(self) -> None:
         """Follow the folder."""
         name = f"ignored files of {format_path(self.folder.path)}"
-        recorder_task = asyncio.ensure_future(kept_up(name, self._left_out_recorder.run))
+        recorder_task = asyncio.ensure_future(run_with_restarts(name, self._left_out_recorder.run))
         try:
             await self._follow()
         finally:
@@ -226,7 +226,7 @@ class FolderFollower:
             await asyncio.wait([recorder_task])
 
     async def _follow(self) -> None:
-        self._notify_change = from_any_thread(self._wakeup.set)
+        self._notify_change = threadsafe_callback(self._wakeup.set)
         self._known_stamps = await self._env.store.read(partial(known_stamps, path=self.folder.path))
         self._is_dirty = True
         try:
@@ -531,7 +531,7 @@ class FolderFollower:
         self._watcher, self._watched_folders = None, folders
         if not folders:
             return
-        volume_kind = system.silent_volume(self.folder.path)
+        volume_kind = system.remote_volume_type(self.folder.path)
         try:
             self._watcher = FolderWatcher(folders, str(self.folder.path), self._notify_change)
         except FileNotFoundError:

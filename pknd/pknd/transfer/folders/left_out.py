@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from math import inf
 
-from pknd.base.threads import from_any_thread
+from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
 from pknd.storage.environment import Environment
@@ -105,7 +105,7 @@ class LeftOutRecorder:
         self._watched_folders = folders
         if not folders:
             return
-        on_change = from_any_thread(self._on_event)
+        on_change = threadsafe_callback(self._on_event)
         try:
             self._watcher = await run_in_own_thread(partial(FolderWatcher, folders, self._root, on_change))
         except Exception:

@@ -27,7 +27,7 @@ from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, LeftItem, Progress
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
-from pknd.base.tasks import kept_up
+from pknd.base.tasks import run_with_restarts
 from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.canonical_paths import canonical_path
@@ -269,7 +269,7 @@ class FollowedFolderService:
     def _start_follower(self, follower: FolderFollower) -> None:
         folder = follower.folder
         self._followers[folder.path] = follower
-        work = kept_up(f"folder {format_path(folder.path)}", follower.run)
+        work = run_with_restarts(f"folder {format_path(folder.path)}", follower.run)
         self._tasks[folder.path] = asyncio.ensure_future(work)
 
     async def _stop_follower(self, path: Path) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 from pkn_protocol.control.work import Progress
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.base.threads import over
+from pknd.base.threads import wait_for_thread
 from pknd.formats.capture.exports.archive_privacy import is_kept_private, make_private_if_archive
 from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.fields.audience import PRIVATE
@@ -140,7 +140,7 @@ class PageConversions:
         for done, (path, syntax, was_page) in enumerate(jobs, 1):
             step = partial(self._convert_file, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.
-            await over(future := asyncio.ensure_future(asyncio.to_thread(step)))
+            await wait_for_thread(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
             yield Progress(done, len(jobs), format_path(path))
 

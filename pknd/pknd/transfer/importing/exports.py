@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.work import ImportRequest, Progress
-from pknd.base.threads import over
+from pknd.base.threads import wait_for_thread
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import detect_export_format
 from pknd.formats.capture.exports.layouts import ExportFolders, find_unpacked_export
@@ -129,7 +129,7 @@ class ExportConverter:
                 # This follows a step that still writes into the folder.
                 closed = loop.run_in_executor(thread, entries.close)
                 thread.shutdown(wait=False)
-                await over(closed)
+                await wait_for_thread(closed)
         converted.export_folders = ExportFolders((*map(Path, request.paths), *converted.folders))
         if converted.exports:
             await self._env.store.read(lambda db: assign_note_keys(db, converted.exports))
@@ -159,7 +159,7 @@ class ExportConverter:
             obsolete, self._cached = self._cached or ConvertedExports(), converted
             asyncio.get_running_loop().call_later(DRY_RUN_CACHE_SECONDS, self._expire_cache, converted)
         # Whoever asked for the import may be gone by now.
-        await over(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))
+        await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))
 
     def _expire_cache(self, converted: ConvertedExports) -> None:
         if self._cached is converted:

@@ -25,7 +25,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
-from pknd.base.threads import over, release_free_memory
+from pknd.base.threads import release_free_memory, wait_for_thread
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.filing import move_to_folders
@@ -198,9 +198,11 @@ class Importer:
                         yield event
         finally:
             try:
-                await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
+                await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
-                await over(asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove_temp_files)))
+                await wait_for_thread(
+                    asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove_temp_files))
+                )
                 await self._export_converter.clean_up(
                     converted, should_cache=request.dry_run and summary is not None
                 )

@@ -150,7 +150,7 @@ def _list_folder(root: RememberedPath) -> _Listing | None:
             continue
         listing.entries.append(folder._replace(extent=Extent.FOLDER))
         for entry in entries:
-            mark = system.mark_of(entry)
+            mark = system.entry_mark(entry)
             if entry.name in NEVER_IMPORTED_NAMES or mark == "link":
                 continue
             reason = Reason.TEMPLATE if _is_template(entry.name) else folder.reason

@@ -13,7 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import MAX_WATCHES, WatchMatch, WatchRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Item, Rating, Record, Retraction
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.finding.news.collector import MATCH_QUEUE_SIZE, MAX_WATCHERS
 from pknd.storage.store.news import unread as store_news
@@ -385,7 +385,7 @@ async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Read
         await anext(stream)
     with pytest.raises(DomainError, match=f"{MAX_WATCHERS} questions are being watched") as refused:
         await anext(reader.news.stream_matches(WatchRequest("keels")))
-    assert refused.value.code == ErrorCode.TOO_MANY and "--save" in in_words(refused.value.hint)
+    assert refused.value.code == ErrorCode.TOO_MANY and "--save" in with_advice(refused.value.hint)
     await streams[0].aclose()
     again = reader.news.stream_matches(WatchRequest("keels"))
     assert await anext(again) is None
@@ -399,7 +399,7 @@ async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> Non
         await reader.news.save_question(f"keels {number}", WatchRequest("keels"))
     with pytest.raises(DomainError) as refused:
         await reader.news.save_question("one more", WatchRequest("keels"))
-    assert refused.value.code == ErrorCode.TOO_MANY and "pkn watch list" in in_words(refused.value.hint)
+    assert refused.value.code == ErrorCode.TOO_MANY and "pkn watch list" in with_advice(refused.value.hint)
     await reader.news.remove_question("keels 7")
     assert (await reader.news.save_question("one more", WatchRequest("keels"))).name == "one more"
 

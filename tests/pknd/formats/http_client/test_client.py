@@ -12,15 +12,15 @@ import pytest
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.text.encodings import decode_html
-from pknd.base.places import Place, place_of_host, place_of_ip
+from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
 from pknd.formats.http_client.client import FetchLimits, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from tests.support.site import Loopback, Site, redirect, serving, told
 
 
-def as_if_public(address: str) -> Place:
+def as_if_public(address: str) -> NetworkScope:
     """Take 127.0.0.1 for the internet; the rest of this machine stays what it is."""
-    return Place.INTERNET if address == "127.0.0.1" else place_of_ip(address)
+    return NetworkScope.INTERNET if address == "127.0.0.1" else scope_of_ip(address)
 
 
 CLIENT = HttpClient("pkn/test", resolver=Loopback)
@@ -48,7 +48,9 @@ async def test_a_page_is_fetched_without_cookies(site: Site) -> None:
     }
     answer = await CLIENT.fetch(site.url("/old#part"), types=["text/html"])
     assert answer.data == "Käse".encode() and answer.media_type == "text/html" and answer.charset == "utf-8"
-    assert answer.address == answer.moved_to == site.url("/page") and answer.place is Place.THIS_MACHINE
+    assert (
+        answer.address == answer.moved_to == site.url("/page") and answer.place is NetworkScope.THIS_MACHINE
+    )
     assert answer.validators == Validators('"1"', "then")
     head = site.requests[1].lower()
     assert "user-agent: pkn/test" in head and "cookie" not in head and "referer" not in head
@@ -137,7 +139,7 @@ async def test_the_internet_never_leads_into_a_private_network(site: Site) -> No
         "/home": redirect(site.url("/page", "localhost")),
         "/page": told(b"page"),
     }
-    assert (await PUBLIC.fetch(site.url("/page", "site.example"))).place is Place.INTERNET
+    assert (await PUBLIC.fetch(site.url("/page", "site.example"))).place is NetworkScope.INTERNET
     # By a redirect, to a number or a name.
     assert (await failure(PUBLIC, site.url("/near", "site.example"))).code == "private-address"
     # By its DNS answer.
@@ -148,7 +150,7 @@ async def test_the_internet_never_leads_into_a_private_network(site: Site) -> No
     )
     # By an address that was found in a public page.
     with pytest.raises(FetchError, match="this machine"):
-        await CLIENT.fetch(site.url("/page"), found_in=Place.INTERNET)
+        await CLIENT.fetch(site.url("/page"), found_in=NetworkScope.INTERNET)
     assert len(site.requests) == 2
     # The user's own server may send them on to itself.
     assert (await CLIENT.fetch(site.url("/home"))).data == b"page"
@@ -162,29 +164,29 @@ async def test_what_is_no_web_address_is_refused() -> None:
 @pytest.mark.parametrize(
     ("host", "place"),
     [
-        ("example.org", Place.INTERNET),
-        ("8.8.8.8", Place.INTERNET),
-        ("2606:4700::1", Place.INTERNET),
-        ("64:ff9b::808:808", Place.INTERNET),
-        ("nas", Place.PRIVATE_NETWORK),
-        ("NAS.local.", Place.PRIVATE_NETWORK),
-        ("192.168.1.2", Place.PRIVATE_NETWORK),
-        ("100.64.0.1", Place.PRIVATE_NETWORK),
-        ("169.254.1.1", Place.PRIVATE_NETWORK),
-        ("224.0.0.1", Place.PRIVATE_NETWORK),
-        ("fe80::1%eth0", Place.PRIVATE_NETWORK),
-        ("fd00::1", Place.PRIVATE_NETWORK),
-        ("::ffff:10.0.0.1", Place.PRIVATE_NETWORK),
-        ("64:ff9b::a00:1", Place.PRIVATE_NETWORK),
-        ("localhost", Place.THIS_MACHINE),
-        ("127.8.9.1", Place.THIS_MACHINE),
-        ("0.0.0.0", Place.THIS_MACHINE),
-        ("::1", Place.THIS_MACHINE),
-        ("2002:7f00:1::", Place.THIS_MACHINE),
+        ("example.org", NetworkScope.INTERNET),
+        ("8.8.8.8", NetworkScope.INTERNET),
+        ("2606:4700::1", NetworkScope.INTERNET),
+        ("64:ff9b::808:808", NetworkScope.INTERNET),
+        ("nas", NetworkScope.PRIVATE_NETWORK),
+        ("NAS.local.", NetworkScope.PRIVATE_NETWORK),
+        ("192.168.1.2", NetworkScope.PRIVATE_NETWORK),
+        ("100.64.0.1", NetworkScope.PRIVATE_NETWORK),
+        ("169.254.1.1", NetworkScope.PRIVATE_NETWORK),
+        ("224.0.0.1", NetworkScope.PRIVATE_NETWORK),
+        ("fe80::1%eth0", NetworkScope.PRIVATE_NETWORK),
+        ("fd00::1", NetworkScope.PRIVATE_NETWORK),
+        ("::ffff:10.0.0.1", NetworkScope.PRIVATE_NETWORK),
+        ("64:ff9b::a00:1", NetworkScope.PRIVATE_NETWORK),
+        ("localhost", NetworkScope.THIS_MACHINE),
+        ("127.8.9.1", NetworkScope.THIS_MACHINE),
+        ("0.0.0.0", NetworkScope.THIS_MACHINE),
+        ("::1", NetworkScope.THIS_MACHINE),
+        ("2002:7f00:1::", NetworkScope.THIS_MACHINE),
     ],
 )
-def test_hosts_are_classified(host: str, place: Place) -> None:
-    assert place_of_host(host) is place
+def test_hosts_are_classified(host: str, place: NetworkScope) -> None:
+    assert scope_of_host(host) is place
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from aiohttp.abc import ResolveResult
 
-from pknd.base.places import Place
+from pknd.base.network_scopes import NetworkScope
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.client import HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
@@ -38,7 +38,7 @@ def office(proxy: str = "off", *intranet: str) -> HttpClient:
         proxy=lambda: proxy,
         intranet=lambda: intranet,
         resolver=OfficeDns,
-        place_of=lambda address: Place.PRIVATE_NETWORK,
+        place_of=lambda address: NetworkScope.PRIVATE_NETWORK,
     )
 
 

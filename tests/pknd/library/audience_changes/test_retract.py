@@ -18,7 +18,7 @@ from pkn_protocol.control.work import (
     RetractRequest,
     RetractSummary,
 )
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from tests.support.inside import Inside
@@ -32,7 +32,7 @@ async def test_one_version_is_not_taken_back_alone_nor_all_for_one(tmp_path: Pat
         await daemon.library.items.edit(first.id, EditRequest(text="# Tides\n\ntwice"))
         with pytest.raises(DomainError) as error:
             await daemon.library.items.retract(f"{first.id}@1")
-        assert first.id in in_words(error.value.hint)
+        assert first.id in with_advice(error.value.hint)
         assert len((await daemon.library.items.history(first.id)).versions) == 2
         assert (await daemon.library.items.retract(first.id)).versions == 2
 

@@ -12,7 +12,7 @@ import pkn_client
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from tests.support.inside import Inside
 
 pytestmark = pytest.mark.slow
@@ -46,7 +46,7 @@ async def test_an_edit_and_the_import_that_replaces_it_are_told(tmp_path: Path, 
         assert "in gin" in str((await daemon.library.items.show(item, fetch=False, timeout_s=1)).text)
         path.write_text("# Sloes\n\nafter the second frost")
         [note] = await again()
-        assert f"pkn history {item}" in in_words(note)
+        assert f"pkn history {item}" in with_advice(note)
         assert "second frost" in str((await daemon.library.items.show(item, fetch=False, timeout_s=1)).text)
         # Nothing was edited since.
         path.write_text("# Sloes\n\nafter the third frost")

@@ -10,7 +10,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.sign_offs import AskRequest, SignRequest
 from pkn_protocol.records.ids import parse_cid
-from pknd.base.version import AGENT
+from pknd.base.version import PEER_AGENT
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.disputes import people_refusing_changes
 from tests.support.apart import Apart, alerts, awake, publish_file, visit
@@ -50,7 +50,7 @@ async def test_pages_comments_files_and_signatures_arrive_and_are_confirmed(tmp_
         assert rows(anna, "SELECT id FROM record WHERE kind = 'comment'") == written
         assert not rows(anna, "SELECT stage FROM undelivered")
         assert not await alerts(daemon)
-        assert rows(anna, "SELECT version FROM peer") == {(AGENT,)}
+        assert rows(anna, "SELECT version FROM peer") == {(PEER_AGENT,)}
     stored = b"".join(one.read_bytes() for one in team.files())
     keys = [key for one in (anna, bruno) for key in (one.env.keys.author, one.env.keys.device)]
     assert not [one for one in (b"Rota of", b"Monday", b"Bruno", b"/aero", *keys) if one in stored]

@@ -41,7 +41,7 @@ def test_only_three_plain_numbers_are_a_release():
 @pytest.mark.slow
 async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, anna, browser):
     ben, laptop = Inside("Ben", tmp_path), another_machine(anna)
-    with patch("pknd.network.wiring.AGENT", "pkn/999.0.0"):
+    with patch("pknd.network.wiring.PEER_AGENT", "pkn/999.0.0"):
         async with ben.running():
             await meet(anna, ben)
             assert await told(anna) == []
@@ -50,7 +50,7 @@ async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, ann
     assert "Ben has pkn 999.0.0" in (await browser.get("/"))[1]
     assert "999.0.0" not in (await browser.send("/machine/skip-release", back="/"))[1]
     await join(laptop, anna)
-    with patch("pknd.network.wiring.AGENT", "pkn/99.0.0"):
+    with patch("pknd.network.wiring.PEER_AGENT", "pkn/99.0.0"):
         async with laptop.running():
             await meet(anna, laptop)
             assert await told(anna) == ["another computer of yours has pkn 99.0.0"]
@@ -60,7 +60,7 @@ async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, ann
 async def test_a_team_learns_it_through_its_mailbox(tmp_path):
     admin, bruno = await Apart(tmp_path, "Anna", "Bruno").found()
     await visit(admin, bruno, admin)
-    with patch("pknd.network.mailbox.rounds.AGENT", "pkn/99.0.0"):
+    with patch("pknd.network.mailbox.rounds.PEER_AGENT", "pkn/99.0.0"):
         async with awake(bruno):
             assert await told(bruno) == []
     async with awake(admin):

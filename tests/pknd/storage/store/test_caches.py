@@ -13,14 +13,14 @@ from tests.support.settling import settle
 async def test_each_erasure_empties_caches_also_of_work_in_progress(store: Store) -> None:
     memo = Memo(10)
     for _ in range(2):
-        memo.slot("page").keep("sesame")
+        memo.slot("page").store("sesame")
         analyse("qqsesame", "en")
         await store.write(lambda _: None)
         assert len(memo) and stem_hash.cache_info().currsize
         begun = memo.slot("begun")
         await store.write(schedule_erasure)
-        begun.keep("sesame")
+        begun.store("sesame")
         assert not len(memo) and not stem_hash.cache_info().currsize
-    memo.slot("read before the erasure").keep("sesame")
+    memo.slot("read before the erasure").store("sesame")
     await settle(seconds=RECLEAR_CACHES_SECONDS + 1)
     assert not len(memo)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.storage.store.engine.backups import intact_backups, list_backups
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
@@ -42,7 +42,7 @@ async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writ
     await settle()
     assert store.is_damaged
     [problem] = store.problems
-    assert "is damaged" in problem and "repair --yes`" in in_words(problem)
+    assert "is damaged" in problem and "repair --yes`" in with_advice(problem)
     with pytest.raises(StoreDamaged):
         await store.write(lambda db: ingest(db, anna.note("Lost"), now=NOW))
     with pytest.raises(StoreDamaged):

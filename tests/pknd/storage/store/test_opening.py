@@ -19,7 +19,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_system import system
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.storage.store.engine.backups import (
     BACKUP_INTERVAL_MS,
     KEPT_BACKUPS,
@@ -295,7 +295,7 @@ def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_pa
         "lock = HomeLock(Path(sys.argv[1])); print('held', flush=True); sys.stdin.read()"
     )
     arguments = [sys.executable, "-P", "-c", program, str(tmp_path)]
-    with system.start_apart(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+    with system.start_detached(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout is not None and holder.stdout.readline().strip() == b"held"
         with pytest.raises(HomeInUse, match=str(holder.pid)):
             HomeLock(tmp_path)
@@ -323,7 +323,7 @@ async def test_any_home_opens_twice_and_its_name_survives_a_shell(tmp_path: Path
     home = Path(os.fsdecode(bytes(tmp_path) + b"/" + name))
     for _ in range(2):
         await Store.open(home).close()
-    words = in_words(StoreDamaged(home / "pkn.db", "").hint).split("--home ")[1].partition(" repair")[0]
+    words = with_advice(StoreDamaged(home / "pkn.db", "").hint).split("--home ")[1].partition(" repair")[0]
     assert said_in_shell(words) == bytes(home)
 
 

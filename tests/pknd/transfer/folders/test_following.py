@@ -13,7 +13,7 @@ import pytest
 from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import find_waiting_attachments
 from pknd.transfer.importing.scan import ImportScan
@@ -252,7 +252,7 @@ async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_p
         write(garden.folder, {"beans.md": post})
         await garden.rests()
         [advice] = (await garden.state()).notes
-        assert "--to public` shares it, with its pictures" in in_words(advice.note)
+        assert "--to public` shares it, with its pictures" in with_advice(advice.note)
 
         transfer, alone = garden.one.daemon.transfer, ImportRequest((advice.path,), "public", widen=True)
         *_, summary = [step async for step in transfer.work.import_paths(alone)]

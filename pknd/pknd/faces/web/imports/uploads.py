@@ -19,7 +19,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
-from pknd.base.threads import over
+from pknd.base.threads import wait_for_thread
 from pknd.faces.control.replies import SHUTDOWN_SECONDS, explain_error
 from pknd.faces.web.common.large_files import DAMAGED_FORM_ERRORS, incomplete_upload_error, read_form_start
 from pknd.faces.web.face import FACE, Face
@@ -110,7 +110,7 @@ class Uploads:
     async def close(self) -> None:
         for key in list(self._uploads):
             await self.discard(key)
-        await self._tasks.stop(patience=SHUTDOWN_SECONDS)
+        await self._tasks.stop(timeout_s=SHUTDOWN_SECONDS)
 
     async def _run_import(self, upload: Upload, request: web.Request) -> None:
         work, import_request = self._face.transfer.work, upload.request
@@ -239,4 +239,4 @@ def _too_large_error(limit: str) -> DomainError:
 
 
 async def _run_uncancelled(coroutine: Coroutine[Any, Any, None]) -> None:
-    await over(asyncio.ensure_future(coroutine))
+    await wait_for_thread(asyncio.ensure_future(coroutine))

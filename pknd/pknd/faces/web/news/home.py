@@ -12,7 +12,7 @@ from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.query import Scope
 from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE
 from pkn_protocol.control.summaries import ListFilter
-from pknd.base.advice import in_words
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, form_field, redirect_to
@@ -99,7 +99,7 @@ async def alerts_context(request: web.Request) -> dict[str, Any]:
     alerts = [
         alert
         for alert in await services.status.alerts()
-        if in_words(alert.next) or alert.code == NEWER_RELEASE
+        if with_advice(alert.next) or alert.code == NEWER_RELEASE
     ]
     defaults = await services.status.undismissed_defaults()
     return {

@@ -117,7 +117,7 @@ async def format_item_text(
         if should_store:
             await items.renderings.put(digest or _hash_inputs(inputs), rendering, item, notes, quoted)
     size = len(source_text) + len(rendering.html) + _CHARS_PER_LINK * (len(item.linked) + len(item.targets))
-    return _as_formatted_text(slot.keep(rendering, size))
+    return _as_formatted_text(slot.store(rendering, size))
 
 
 async def format_web_page(face: Face, item: ItemDetail) -> Markup | None:

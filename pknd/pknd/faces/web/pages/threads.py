@@ -106,4 +106,4 @@ async def _highlight_passages(face: Face, html: Markup, comments: Sequence[Comme
         ("highlighted", html), stamp=tuple(quotes.items())
     )
     size = 2 * len(html) + 3 * sum(len(quote.exact) for quote in quotes.values())
-    return slot.value or slot.keep(await asyncio.to_thread(highlight_quotes, html, quotes), size)
+    return slot.value or slot.store(await asyncio.to_thread(highlight_quotes, html, quotes), size)

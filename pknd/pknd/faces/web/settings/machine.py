@@ -16,7 +16,7 @@ from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import GIVE_LEADS, GIVE_LEADS_WARNING, SettingSource
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
-from pkn_system.firewall import opening
+from pkn_system.firewall import firewall_instructions
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
@@ -109,7 +109,9 @@ def _firewall_advice(peers: Peers) -> str:
     if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
         return ""
     try:
-        return next((opening(firewall, ports[0]) for firewall in system.firewalls(Path("/"))), "")
+        return next(
+            (firewall_instructions(firewall, ports[0]) for firewall in system.firewalls(Path("/"))), ""
+        )
     except OSError as error:
         # A managed computer may hide its firewall's state, and Settings must still open.
         log.failure("firewall.unknown", error)

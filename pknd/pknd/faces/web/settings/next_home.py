@@ -60,7 +60,7 @@ class NextHome:
     def __init__(self, env: Environment, stop_daemon: Callable[[], None]) -> None:
         self._env = env
         self._stop_daemon = stop_daemon
-        self._tasks = Tasks(failed=None)
+        self._tasks = Tasks(on_error=None)
         self._upload_folder: Path | None = None
         self._is_closed = False
         self._joining_seeds: dict[bytes, bytes | None] = {}
@@ -102,7 +102,7 @@ class NextHome:
 
     async def close(self) -> None:
         self._is_closed = True
-        await self._tasks.stop(grace=_CLOSE_SECONDS, patience=_CLOSE_SECONDS)
+        await self._tasks.stop(grace=_CLOSE_SECONDS, timeout_s=_CLOSE_SECONDS)
         await self._drop_upload()
 
     async def report(self) -> dict[str, Any] | None:
@@ -254,5 +254,5 @@ def _to_domain_error(error: Exception) -> DomainError:
     if isinstance(error, OSError):
         message = f"pkn could not write to this computer: {error.strerror or error}"
         return DomainError("system", message, _SPACE_HINT)
-    log.traceback_of(error)
+    log.debug_traceback(error)
     return DomainError("internal", f"unexpected error: {type(error).__name__}: {error}")

@@ -53,7 +53,7 @@ _RUNS: web.AppKey[LRUCache[str, tuple[BulkRun, asyncio.Task[None]]]] = web.AppKe
 async def bulk_run_context(app: web.Application) -> AsyncIterator[None]:
     app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MAX_RUNS)
     yield
-    await app[_TASKS].stop(grace=SHUTDOWN_SECONDS, patience=SHUTDOWN_SECONDS)
+    await app[_TASKS].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
 
 
 def routes() -> list[web.RouteDef]:

@@ -72,7 +72,7 @@ class CompoundFinder:
             if has_unindexed(db)
             else index_change_count(db),
         )
-        return slot.value or slot.keep(long_words(db, 2 * _MIN_PART_CHARS))
+        return slot.value or slot.store(long_words(db, 2 * _MIN_PART_CHARS))
 
 
 def _find_compounds(word_list: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:

@@ -91,7 +91,7 @@ class Model:
             )
             for record, embedded in zip(batch, results, strict=True):
                 # A copy, since the vector is a view of the whole reply.
-                vectors[record.id] = slots[record.id].keep(embedded.vector.copy())
+                vectors[record.id] = slots[record.id].store(embedded.vector.copy())
         return vectors
 
     async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:

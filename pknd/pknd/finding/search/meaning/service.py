@@ -16,7 +16,7 @@ from pkn_protocol.search.experts import SUGGESTION_LANGUAGE
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import MAX_QUERY_CHARS, BadQuery, wanted_text
 from pkn_protocol.text.languages import primary
-from pknd.base.tasks import Tasks, kept_up
+from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.base.wakeup import Wakeup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
@@ -65,7 +65,7 @@ class MeaningSearch:
         while True:
             try:
                 if not self.is_off:
-                    tasks.begin(kept_up("meaning", self._new_session().run))
+                    tasks.begin(run_with_restarts("meaning", self._new_session().run))
                     # A user who turns it off again needs no offer.
                     if await self._store.read(MODEL_OFFERED.get) != b"":
                         await self._store.write(partial(MODEL_OFFERED.put, value=b""))

@@ -130,5 +130,5 @@ class ModelSession:
                 await embed_next_batch(self._store, model)
             else:
                 self.problem = DISK_FULL_MESSAGE
-                await self._work_wakeup.wait(_DISK_CHECK_SECONDS, gather=1)
+                await self._work_wakeup.wait(_DISK_CHECK_SECONDS, debounce=1)
         raise self._failure

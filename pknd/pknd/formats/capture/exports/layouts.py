@@ -184,7 +184,7 @@ def disk_tree(top: str) -> FileTree:
     def is_readable(path: str, *refused_marks: str, is_folder: bool = False) -> bool:
         name = os.path.split(path)[1]
         entry = list_folder(path.removesuffix(name)).get(name)
-        if entry is None or system.mark_of(entry) in refused_marks:
+        if entry is None or system.entry_mark(entry) in refused_marks:
             return False
         return entry.is_dir() if is_folder else entry.is_file()
 

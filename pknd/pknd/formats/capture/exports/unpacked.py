@@ -105,7 +105,7 @@ class _FolderAsZip(ZipFile):
                 elif entry.is_file(follow_symlinks=False):
                     file = _DiskEntry(prefix + name, entry)
                     self._files[file.filename] = file
-                elif is_folder and system.mark_of(entry) != "link":
+                elif is_folder and system.entry_mark(entry) != "link":
                     pending.append((f"{prefix}{name}/", entry.path, rules))
             if len(self._files) > MAX_ENTRIES:
                 raise too_many_entries_error(out.name)

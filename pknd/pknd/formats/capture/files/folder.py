@@ -235,7 +235,7 @@ class _FolderWalker:
                     continue
                 path = parent / entry.name
                 # Links are not followed, so that an import never publishes what lies elsewhere.
-                if system.mark_of(entry) == "link":
+                if system.entry_mark(entry) == "link":
                     if self.include_all or not entry.name.startswith("."):
                         yield from _check_symlink(path, self.root)
                 elif entry.is_dir(follow_symlinks=False):
@@ -278,7 +278,7 @@ class _FolderWalker:
         )
         if (
             reason is None
-            and system.mark_of(entry) == "hidden"
+            and system.entry_mark(entry) == "hidden"
             and not (is_requested or self._is_force_included(entry.path))
         ):
             reason = _SkipReason(HIDDEN)
@@ -346,7 +346,7 @@ class _FolderWalker:
         """
         if self._is_force_included(entry.path):
             return None
-        mark = system.mark_of(entry)
+        mark = system.entry_mark(entry)
         # First, since the look for secrets would download it. Notes are small, and say who sees a picture.
         if (
             mark == "cloud"
@@ -430,7 +430,9 @@ class HiddenFiles:
             entry.path, entry.name, parent_listing.entries.keys(), parent_listing.rules
         )
         return (
-            parent_listing.rules if system.mark_of(entry) != "link" and _is_at_most_hidden(reason) else None
+            parent_listing.rules
+            if system.entry_mark(entry) != "link" and _is_at_most_hidden(reason)
+            else None
         )
 
 

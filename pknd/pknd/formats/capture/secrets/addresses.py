@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from urllib.parse import urlsplit
 
-from pknd.base.places import Place, place_of_host
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 
 IN_PRIVATE_NETWORK = "the address is in a private network"
 _PASSWORD_PARAMETER = re.compile(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
@@ -31,7 +31,7 @@ def private_url_reason(url: str) -> str | None:
         return "the address is malformed, and may have a password in it"
     if "@" in parts.netloc:
         return "the address has a user name or password in it"
-    if place_of_host(parts.hostname or "") is not Place.INTERNET:
+    if scope_of_host(parts.hostname or "") is not NetworkScope.INTERNET:
         return IN_PRIVATE_NETWORK
     searched_text = f"{parts.path}?{parts.query}&{parts.fragment}"
     if (

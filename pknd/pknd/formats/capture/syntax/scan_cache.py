@@ -19,5 +19,5 @@ def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> 
     slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))
     if (results := slot.value) is None:
         results = scan(text, *options)
-        slot.keep(results, _ENTRY_BYTES * len(results))
+        slot.store(results, _ENTRY_BYTES * len(results))
     return results.copy()

@@ -69,7 +69,9 @@ class Pandoc:
         if self._program is None:
             return None
         try:
-            process = system.start_apart([self._program, *arguments], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
+            process = system.start_detached(
+                [self._program, *arguments], stdin=PIPE, stdout=PIPE, stderr=DEVNULL
+            )
         except OSError:
             return None
         with process:

@@ -10,7 +10,7 @@ from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_system import system
-from pknd.base import places as networks
+from pknd.base import network_scopes as networks
 from pknd.base.errors import DomainError
 from pknd.network.mailbox.places.folder import FolderPlace
 from pknd.network.mailbox.places.place import ROOT_FOLDER, Place
@@ -82,7 +82,7 @@ def _check_server(text: str) -> tuple[str, Login | None]:
         url.query and not (url.scheme.startswith("s3") and _S3_QUERY.fullmatch(url.query_string))
     ):
         raise invalid_address
-    if url.scheme == "http" and networks.place_of_host(url.host) is networks.Place.INTERNET:
+    if url.scheme == "http" and networks.scope_of_host(url.host) is networks.NetworkScope.INTERNET:
         message = f"your password would travel to {url.host} unencrypted"
         raise DomainError(ErrorCode.BAD_VALUE, message, "begin the address with https://")
     url_without_login = url.with_user(None).with_path("/".join(folders), encoded=True, keep_query=True)

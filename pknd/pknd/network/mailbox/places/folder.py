@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from pkn_system import system
-from pknd.base.disk import Replacement
+from pknd.base.disk import FileReplacement
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.place import (
     IGNORE_FILE,
@@ -90,7 +90,7 @@ class FolderPlace:
 
     def _write_atomically(self, path: Path, data: bytes) -> None:
         temp_path = path.with_name(f"{_TEMP_PREFIX}{self._random_bytes(8).hex()}{_TEMP_SUFFIX}")
-        with Replacement(path, part=temp_path) as replacement:
+        with FileReplacement(path, part=temp_path) as replacement:
             system.share_like_folder(temp_path)
             replacement.file.write(data)
             # Many network drives cannot sync. A file that a power cut takes is posted again.

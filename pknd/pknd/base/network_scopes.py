@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from enum import IntEnum
 
-_LOCAL_NAMES = (
+_LOCAL_DOMAINS = (
     *("local", "localdomain", "lan", "home", "home.arpa", "fritz.box"),
     *("corp", "intern", "internal", "intra", "intranet", "private"),
 )
@@ -14,7 +14,7 @@ _NAT64 = ipaddress.ip_network("64:ff9b::/96")
 """Its last 32 bits are an IPv4 address (RFC 6052)."""
 
 
-class Place(IntEnum):
+class NetworkScope(IntEnum):
     """A place that is nearer has a larger number."""
 
     INTERNET = 0
@@ -22,7 +22,7 @@ class Place(IntEnum):
     THIS_MACHINE = 2
 
 
-def place_of_ip(address: str) -> Place:
+def scope_of_ip(address: str) -> NetworkScope:
     """Classify the numeric address that a socket connects to.
 
     Raises:
@@ -30,24 +30,24 @@ def place_of_ip(address: str) -> Place:
     """
     ip = ipaddress.ip_address(address.partition("%")[0])
     if isinstance(ip, ipaddress.IPv6Address):
-        inner = ip.ipv4_mapped or ip.sixtofour
-        if inner is None and ip in _NAT64:
-            inner = ipaddress.IPv4Address(int(ip) & 0xFFFF_FFFF)
-        if inner is not None:
-            return place_of_ip(str(inner))
+        embedded_ipv4 = ip.ipv4_mapped or ip.sixtofour
+        if embedded_ipv4 is None and ip in _NAT64:
+            embedded_ipv4 = ipaddress.IPv4Address(int(ip) & 0xFFFF_FFFF)
+        if embedded_ipv4 is not None:
+            return scope_of_ip(str(embedded_ipv4))
     # Linux connects to itself at 0.0.0.0 and at ::.
     if ip.is_loopback or ip.is_unspecified:
-        return Place.THIS_MACHINE
-    return Place.INTERNET if ip.is_global and not ip.is_multicast else Place.PRIVATE_NETWORK
+        return NetworkScope.THIS_MACHINE
+    return NetworkScope.INTERNET if ip.is_global and not ip.is_multicast else NetworkScope.PRIVATE_NETWORK
 
 
-def place_of_host(host: str, intranet: tuple[str, ...] = ()) -> Place:
+def scope_of_host(host: str, intranet: tuple[str, ...] = ()) -> NetworkScope:
     """Classify the host of a web address by its form alone. `intranet` has the user's own domains."""
     try:
-        return place_of_ip(host)
+        return scope_of_ip(host)
     except ValueError:
         name = host.rstrip(".").lower()
     if name == "localhost" or name.endswith(".localhost"):
-        return Place.THIS_MACHINE
-    is_local = any(f".{name}".endswith(f".{domain}") for domain in (*_LOCAL_NAMES, *intranet))
-    return Place.PRIVATE_NETWORK if is_local or "." not in name else Place.INTERNET
+        return NetworkScope.THIS_MACHINE
+    is_local = any(f".{name}".endswith(f".{domain}") for domain in (*_LOCAL_DOMAINS, *intranet))
+    return NetworkScope.PRIVATE_NETWORK if is_local or "." not in name else NetworkScope.INTERNET
