@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from pkn_cli.demo.people import DemoFailed, Person, invented, wait_for
+from pkn_cli.demo.people import DemoFailed, Person, demo_people, wait_for
 from pkn_cli.output.terminal import bold, dim
 
 PEOPLE = ("Ada", "Bruno", "Chiara", "Bea")
@@ -39,7 +39,7 @@ def main(arguments: Sequence[str]) -> int:
         print(f"demo: {arguments[0]} does not exist; name a folder: make demo DIR=folder", file=sys.stderr)
         return 2
     try:
-        with invented(*PEOPLE, mdns=True) as people:
+        with demo_people(*PEOPLE, mdns=True) as people:
             tour(people[:3], people[3], extra)
     except DemoFailed as error:
         print(error.message, file=sys.stderr)
@@ -57,7 +57,7 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
         person.start()
     title("Each imports a garden of twenty notes; some are for trusted people only")
     for person in people:
-        person.import_garden()
+        person.import_sample_notes()
     if extra is not None:
         # Files that cannot be read are listed, and the others imported: the status is 1 then.
         ada.pkn("import", str(extra), "--to", "public", "--yes", may_fail=True)

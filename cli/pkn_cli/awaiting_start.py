@@ -10,14 +10,14 @@ from pathlib import Path, PurePath
 
 from pkn_cli.output.progress import StatusLine
 from pkn_client.errors import NotRunning
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pkn_system import system
 from pkn_system.home import default_home, home_folder
 from pkn_system.interface import ProcessLaunch
 
-WAIT_SECONDS = 10.0
+MAX_WAIT_SECONDS = 10.0
 """Enough for a first start on a slow machine. The upgrade of a large home takes longer."""
-_PAUSE_SECONDS = 0.05
+_POLL_SECONDS = 0.05
 
 
 def connect_once_started(home: Path, connect: Callable[[], None], *, show_progress: bool) -> None:
@@ -26,35 +26,35 @@ def connect_once_started(home: Path, connect: Callable[[], None], *, show_progre
     Raises:
         NotRunning: there is none, it has ended, or the time is over.
     """
-    deadline = time.monotonic() + WAIT_SECONDS  # noqa: TID251
+    deadline = time.monotonic() + MAX_WAIT_SECONDS  # noqa: TID251
     with StatusLine("waiting for pknd", enabled=show_progress):
-        while _has_process(home) and time.monotonic() < deadline:  # noqa: TID251
+        while _has_daemon_process(home) and time.monotonic() < deadline:  # noqa: TID251
             with suppress(NotRunning):
                 return connect()
-            time.sleep(_PAUSE_SECONDS)
+            time.sleep(_POLL_SECONDS)
     return connect()
 
 
-def _has_process(home: Path) -> bool:
+def _has_daemon_process(home: Path) -> bool:
     """A daemon takes the home's lock only once Python has loaded it. Until then its arguments tell."""
-    if daemon_process(home) is not None:
+    if find_daemon_pid(home) is not None:
         return True
-    return any(_home_served(launch) == home for launch in system.find_launches("pknd"))
+    return any(_home_of_daemon(launch) == home for launch in system.find_launches("pknd"))
 
 
-def _home_served(launch: ProcessLaunch) -> Path | None:
+def _home_of_daemon(launch: ProcessLaunch) -> Path | None:
     """Return the home of a process if that is a daemon."""
     options = _daemon_options(launch.arguments)
     if options is None:
         return None
-    given = launch.environment.get("PKN_HOME")
-    for option, following in zip(options, [*options[1:], ""], strict=False):
+    home_path = launch.environment.get("PKN_HOME")
+    for option, next_word in zip(options, [*options[1:], ""], strict=False):
         if option == "--home":
-            given = following
+            home_path = next_word
         elif option.startswith("--home="):
-            given = option.removeprefix("--home=")
-    if given:
-        return home_folder(str(launch.folder / os.path.expanduser(given)))  # noqa: PTH111 - never raises
+            home_path = option.removeprefix("--home=")
+    if home_path:
+        return home_folder(str(launch.folder / os.path.expanduser(home_path)))  # noqa: PTH111 - never raises
     is_same_user = all(
         launch.environment.get(name) == os.environ.get(name) for name in ("HOME", "XDG_DATA_HOME")
     )
@@ -64,9 +64,9 @@ def _home_served(launch: ProcessLaunch) -> Path | None:
 def _daemon_options(arguments: Sequence[str]) -> Sequence[str] | None:
     """Return what follows `pknd`, `python PATH/pknd` or `python -m pknd`; None for another program."""
     is_python = PurePath(arguments[0]).name.lower().startswith("python")
-    for place, argument in enumerate(arguments):
+    for index, argument in enumerate(arguments):
         if PurePath(argument).name in ("pknd", "pknd.exe"):
-            return arguments[place + 1 :]
-        if not is_python or (place > 0 and not argument.startswith("-")):
+            return arguments[index + 1 :]
+        if not is_python or (index > 0 and not argument.startswith("-")):
             break
     return None

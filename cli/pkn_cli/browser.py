@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 import click
 
-from pkn_cli.output.advised import shell_command
+from pkn_cli.output.command_hints import shell_command
 
 
 def open_page(address: str, *, help_command: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 
-class Entry(NamedTuple):
+class CommandEntry(NamedTuple):
     """Row of the table. `summary` is the first line of the help, `module` the file in `commands`."""
 
     section: str
@@ -13,16 +13,16 @@ class Entry(NamedTuple):
     module: str
 
 
-def _table(section: str, *rows: tuple[str, str]) -> dict[str, Entry]:
+def _section_entries(section: str, *rows: tuple[str, str]) -> dict[str, CommandEntry]:
     # Trailing underscore: `import` is a keyword, and a module called `list` reads like the type.
     return {
-        name: Entry(section, summary, f"{name}_" if name in ("import", "list") else name)
+        name: CommandEntry(section, summary, f"{name}_" if name in ("import", "list") else name)
         for name, summary in rows
     }
 
 
-COMMANDS: dict[str, Entry] = {
-    **_table(
+COMMANDS: dict[str, CommandEntry] = {
+    **_section_entries(
         "Your daemon",
         ("demo", "See a small network at work, on this machine alone."),
         ("up", "Start your daemon in the background."),
@@ -35,7 +35,7 @@ COMMANDS: dict[str, Entry] = {
         ("connect", "Connect to a peer by its address."),
         ("log", "Show the latest events of your daemon."),
     ),
-    **_table(
+    **_section_entries(
         "Write",
         ("publish", "Publish files, texts and bookmarks."),
         ("import", "Import files and folders."),
@@ -50,7 +50,7 @@ COMMANDS: dict[str, Entry] = {
         ("trash", "Put a team's items into the trash, or restore them."),
         ("erase", "Erase a team's items, versions or words for good."),
     ),
-    **_table(
+    **_section_entries(
         "Discuss",
         ("comment", "Comment on an item, or reply to a comment."),
         ("answer", "Answer a question."),
@@ -60,7 +60,7 @@ COMMANDS: dict[str, Entry] = {
         ("share", "Share a public item with your readers."),
         ("signoff", "Ask a team to read a page; sign or approve it."),
     ),
-    **_table(
+    **_section_entries(
         "Find",
         ("query", "Search what you and the people around you know."),
         ("list", "List items, newest first."),
@@ -77,7 +77,7 @@ COMMANDS: dict[str, Entry] = {
         ("diff", "Show the changes between two versions."),
         ("related", "List similar items."),
     ),
-    **_table(
+    **_section_entries(
         "People",
         ("invite", "Invite a person, so that you both trust each other."),
         ("join", "Accept an invitation, or list those that are waiting."),
@@ -90,7 +90,7 @@ COMMANDS: dict[str, Entry] = {
         ("people", "List the people that your daemon knows."),
         ("identity", "Show your identity, or secure it with recovery words."),
     ),
-    **_table(
+    **_section_entries(
         "Manage",
         ("config", "Show and change settings."),
         ("device", "Use pkn on several machines of your own."),
@@ -106,8 +106,8 @@ COMMANDS: dict[str, Entry] = {
     ),
 }
 
-TOUR = ("demo", "up", "peers", "trust", "connect", "publish", "query", "show")
-EVERYDAY = ("web", "invite", "join", "import", "edit", "news")
+TOUR_COMMANDS = ("demo", "up", "peers", "trust", "connect", "publish", "query", "show")
+EVERYDAY_COMMANDS = ("web", "invite", "join", "import", "edit", "news")
 """`pkn --help` lists the commands of the README's tour first, and then these."""
 
 ALIASES: dict[str, str] = {
@@ -124,10 +124,10 @@ ALIASES: dict[str, str] = {
 }
 
 # Names that people type from habit. They work, and a hint names the command.
-HABITS: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
+HABITUAL_NAMES: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
 
 # Acts that belong to another command.
-ACTS = {
+COMMAND_HINTS = {
     **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
     "append": "pkn edit ITEM --append TEXT adds a line to a note",
     "sign": "pkn signoff sign ITEM signs that you have read an item",
@@ -147,12 +147,12 @@ ACTS = {
     "friends": "pkn people lists the people whom you know",
 }
 
-NEVER_GUESSED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
-NEVER_GUESSED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
+NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
+NEVER_SUGGESTED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
 """Commands that delete or share. A similar spelling may mean the opposite, so it never suggests them."""
 
 
-def resolve(name: str) -> str | None:
+def resolve_command_name(name: str) -> str | None:
     """Return the name of the command behind a name, an alias or a habit; None if there is no such command."""
-    name = ALIASES.get(name) or HABITS.get(name) or name
+    name = ALIASES.get(name) or HABITUAL_NAMES.get(name) or name
     return name if name in COMMANDS else None

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
+from pkn_cli.error_reporting import print_failure, wants_json
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion, as_failure, as_failures
-from pkn_cli.reporting import tell, wants_json
 from pkn_client import Error, calls, errors
-from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, error_of
+from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, parse_error
 from pkn_protocol.control.routes import Result
 
 # Released programs import these names from here.
@@ -19,7 +19,7 @@ __all__ += ["Exit", "Failure", "NotRunning", "Starting", "Suggestion", "failure_
 class ControlClient(calls.Caller):
     """Client of one home's daemon. All methods raise Failure, and NotRunning if no daemon answers."""
 
-    _errors = staticmethod(as_failures)
+    _convert_errors = staticmethod(as_failures)
     awaits_start = False
     """The next request waits briefly for a daemon that is just starting."""
 
@@ -35,9 +35,9 @@ class ControlClient(calls.Caller):
 
             connect_once_started(self._home, connect, show_progress=not wants_json(sys.argv[1:]))
 
-    def _tell_stalled(self, error: Error) -> None:
+    def _on_stalled(self, error: Error) -> None:
         if not wants_json(sys.argv[1:]):
-            tell(as_failure(error), as_json=False)
+            print_failure(as_failure(error), as_json=False)
 
 
 @as_failures()
@@ -49,9 +49,9 @@ def read(shape: type[Result], reply: object) -> Result:
 @as_failures()
 def path_of(*parts: str) -> str:
     """Return the path of a route, or raise Failure if a reference is empty."""
-    return "/v1/" + "/".join(map(calls.quoted, parts))
+    return "/v1/" + "/".join(map(calls.quote_reference, parts))
 
 
 def failure_of(error: object) -> Failure:
     """Turn the daemon's error body into a failure."""
-    return as_failure(error_of(error))
+    return as_failure(parse_error(error))

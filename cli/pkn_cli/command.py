@@ -11,65 +11,65 @@ from typing import Any
 
 import click
 
-from pkn_cli.completing import COMPLETED
-from pkn_cli.context import EDITED, WRITTEN, Answered, App
+from pkn_cli.completing import COMPLETED_TYPES
+from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY, App, JsonPrinted
 from pkn_cli.failures import Failure, NotRunning
-from pkn_cli.numbers import is_number, numbered_item, numbered_person
+from pkn_cli.line_numbers import is_line_number, item_at_line, person_at_line
 from pkn_protocol.control.references import without_address
 from pkn_system import system
 
 Callback = Callable[..., None]
 # Commands that give something to the user's readers.
-_SHARING = frozenset(
+_SHARING_COMMANDS = frozenset(
     ("answer", "ask", "bundle", "comment", "cut", "edit", "follow", "import", "merge", "publish", "share")
 ) | {"move", "request", "sign", "approve", "remind", "end"}
 
 
-def _item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
+def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
     """Resolve a reference to an item, as a click callback."""
     app = context.find_object(App)
-    if app is None or typed is None or not is_number(typed):
+    if app is None or typed is None or not is_line_number(typed):
         return typed and without_address(typed)
-    return numbered_item(app.home, typed)
+    return item_at_line(app.home, typed)
 
 
-def _items(
+def _resolve_items(
     context: click.Context, parameter: click.Parameter, typed: tuple[str, ...]
 ) -> tuple[str | None, ...]:
     """Resolve several references to items, as a click callback."""
-    return tuple(_item(context, parameter, one) for one in typed)
+    return tuple(_resolve_item(context, parameter, reference) for reference in typed)
 
 
-def _person(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
+def _resolve_person(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
     """Resolve a reference to a person, as a click callback. The petname of a person may be a number too.
 
     Raises:
         Failure: there is no such line, or it may be either.
     """
     app = context.find_object(App)
-    if app is None or typed is None or not is_number(typed):
+    if app is None or typed is None or not is_line_number(typed):
         return typed
-    named = _is_petname(app, typed)
+    is_petname = _is_petname(app, typed)
     try:
-        listed = numbered_person(app.home, typed)
+        person_id = person_at_line(app.home, typed)
     except Failure:
-        if named:
+        if is_petname:
             return typed
         raise
-    if named:
+    if is_petname:
         raise Failure(
             "ambiguous",
             f"'{typed}' is both a name that you gave somebody and a line of the last list",
             "type the beginning of their key",
         )
-    return listed
+    return person_id
 
 
-def _people(
+def _resolve_people(
     context: click.Context, parameter: click.Parameter, typed: tuple[str, ...]
 ) -> tuple[str | None, ...]:
     """Resolve several references to people, as a click callback."""
-    return tuple(_person(context, parameter, one) for one in typed)
+    return tuple(_resolve_person(context, parameter, reference) for reference in typed)
 
 
 def _is_petname(app: App, name: str) -> bool:
@@ -84,21 +84,21 @@ def _is_petname(app: App, name: str) -> bool:
 
 
 # Parameters that also take a line number of the last list, by name.
-_REFERENCES: dict[str, Callable[[click.Context, click.Parameter, Any], Any]] = {
-    "item": _item,
-    "question": _item,
-    "others": _items,
-    "person": _person,
-    "people": _people,
-    "author": _person,
+_REFERENCE_RESOLVERS: dict[str, Callable[[click.Context, click.Parameter, Any], Any]] = {
+    "item": _resolve_item,
+    "question": _resolve_item,
+    "others": _resolve_items,
+    "person": _resolve_person,
+    "people": _resolve_people,
+    "author": _resolve_person,
 }
 
 
-def _expanded(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
+def _expand_paths(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
     """Expand `~` and wildcards in paths alone. click would do so in a comment or a query too."""
     if isinstance(typed, tuple):
         return tuple(path for word in typed for path in system.expand_paths(word))
-    return found[0] if typed and len(found := system.expand_paths(typed)) == 1 else typed
+    return paths[0] if typed and len(paths := system.expand_paths(typed)) == 1 else typed
 
 
 class PknCommand(click.Command):
@@ -111,11 +111,11 @@ class PknCommand(click.Command):
         self.examples = tuple(examples)
         for parameter in self.params:
             if not isinstance(parameter.type, click.types.BoolParamType):
-                parameter.callback = parameter.callback or _REFERENCES.get(parameter.name or "")
+                parameter.callback = parameter.callback or _REFERENCE_RESOLVERS.get(parameter.name or "")
             if isinstance(parameter.type, click.Path):
-                parameter.callback = parameter.callback or _expanded
+                parameter.callback = parameter.callback or _expand_paths
             if parameter.type is click.STRING:
-                parameter.type = COMPLETED.get(parameter.name or "", parameter.type)
+                parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
         self.params.append(_json_option())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -124,19 +124,19 @@ class PknCommand(click.Command):
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
-        if self.name in _SHARING:
-            _check_readers(ctx)
+        if self.name in _SHARING_COMMANDS:
+            _confirm_outdated_readers(ctx)
         result = None
         try:
-            with suppress(Answered):
+            with suppress(JsonPrinted):
                 result = super().invoke(ctx)
         except BaseException as error:
-            if EDITED in ctx.meta or WRITTEN in ctx.meta:
-                from pkn_cli.writing import keep_written
+            if EDITOR_FILES_KEY in ctx.meta or WRITTEN_TEXT_KEY in ctx.meta:
+                from pkn_cli.text_input import rescue_written_text
 
-                keep_written(ctx, error)
+                rescue_written_text(ctx, error)
             raise
-        for file in ctx.meta.pop(EDITED, ()):
+        for file in ctx.meta.pop(EDITOR_FILES_KEY, ()):
             file.remove()
         return result
 
@@ -192,26 +192,26 @@ def command(
     return click.command(name, cls=cls, prints=prints, examples=examples, **options)
 
 
-def _check_readers(ctx: click.Context) -> None:
+def _confirm_outdated_readers(ctx: click.Context) -> None:
     from pkn_cli.output.terminal import can_ask
 
-    given = ctx.params
-    only_lists = ctx.command.name == "follow" and not any(given.values())
-    is_private = (given.get("audience") or given.get("to")) == "private"
-    if can_ask() and not (only_lists or is_private or given.get("yes") or given.get("dry_run")):
-        from pkn_cli.reviewing import confirm_old_trust
+    parameters = ctx.params
+    only_lists = ctx.command.name == "follow" and not any(parameters.values())
+    is_private = (parameters.get("audience") or parameters.get("to")) == "private"
+    if can_ask() and not (only_lists or is_private or parameters.get("yes") or parameters.get("dry_run")):
+        from pkn_cli.sharing_review import confirm_old_trust
 
         confirm_old_trust(ctx.obj)
 
 
 def _json_option() -> click.Option:
-    def note(context: click.Context, _: click.Parameter, value: bool) -> None:
+    def enable_json(context: click.Context, _: click.Parameter, value: bool) -> None:
         app = context.find_object(App)
         if value and app is not None:
             app.json = True
 
     return click.Option(
-        ["--json"], is_flag=True, expose_value=False, is_eager=True, callback=note, help="Print JSON."
+        ["--json"], is_flag=True, expose_value=False, is_eager=True, callback=enable_json, help="Print JSON."
     )
 
 

@@ -6,13 +6,13 @@ from typing import TypeVar
 
 import click
 
-from pkn_cli.asking import confirm
-from pkn_cli.context import WRITTEN, App
+from pkn_cli.confirmation import confirm
+from pkn_cli.context import WRITTEN_TEXT_KEY, App
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.published import print_remark
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.writing import text_given
+from pkn_cli.text_input import text_from_arguments
 from pkn_protocol.control.comments import COMMENT
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ITEM, Comment, ItemDetail, ShowOptions
@@ -23,7 +23,7 @@ from pkn_protocol.control.routes import Route
 from pkn_protocol.control.verdicts import SOLVED
 
 _T = TypeVar("_T")
-_NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
+_NO_COMMENT_CODES = frozenset({"conflict", "moved", "no-such-route"})
 """Codes if the reference names an item, or the daemon is too old for comments."""
 onward_option = click.option(
     "--onward/--no-onward",
@@ -46,9 +46,9 @@ def write_comment(
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
     onward = _ask_onward(app, item, reply_to) if onward is None else onward
-    text, seen = _text_with_versions(app, item, words)
+    text, base_versions = _text_with_versions(app, item, words)
     request = CommentRequest(
-        text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence, onward=onward
+        text, reply_to, answer, base=base_versions, quote=quote, occurrence=occurrence, onward=onward
     )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
 
@@ -56,12 +56,12 @@ def write_comment(
 def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
     if app.json or not can_ask():
         return False
-    parent = comment_named(app, reply_to or item)
+    parent = find_comment(app, reply_to or item)
     if parent and parent.reply_readers:
         return _confirm(f"May {parent.reply_readers} read your reply and your name?")
     if parent and not reply_to:
         return False
-    question = _present(app, item)
+    question = _fetch_item(app, item)
     if (passing := question.passing) is None or passing.asker is None or question.trust is Trust.SELF:
         return False
     if passing.problem:
@@ -87,15 +87,15 @@ def write_solution(
     """Mark an answer as the solution. On a terminal, offer to keep its note if its writer allows that."""
     answer = reply_to or item
     if keep is None and not app.json and can_ask():
-        note = (comment := comment_named(app, answer)) and comment.note
+        note = (comment := find_comment(app, answer)) and comment.note
         if note and note.can_keep:
             keep = _confirm(f'Keep the note "{note.title}" for the readers of your question?')
     if not keep:
         write_mark(app, item, words, SOLVED, reply_to=reply_to, onward=onward)
         return
     onward = _ask_onward(app, item, reply_to) if onward is None else onward
-    request = KeepRequest(text_given(words, "text") if words else "", onward)
-    remark = app.answer(KEEP.of(answer), request)
+    request = KeepRequest(text_from_arguments(words, "text") if words else "", onward)
+    remark = app.call_for_result(KEEP.of(answer), request)
     print_remark(app, remark, SOLVED if remark.kind == "comment" else "kept")
 
 
@@ -104,45 +104,45 @@ def write_mark(
 ) -> None:
     """Send a verdict, and print the result."""
     onward = _ask_onward(app, item, reply_to) if onward is None else onward
-    text, seen = _text_with_versions(app, item, words) if words else ("", ())
-    request = CommentRequest(text, reply_to, mark=mark, base=seen, onward=onward)
+    text, base_versions = _text_with_versions(app, item, words) if words else ("", ())
+    request = CommentRequest(text, reply_to, mark=mark, base=base_versions, onward=onward)
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), mark.replace("-", " "))
 
 
 def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> Remark:
     """Send a remark. If the item has just got more readers, ask on a terminal. A script goes on."""
     try:
-        return app.answer(route.of(item), request)
+        return app.call_for_result(route.of(item), request)
     except Failure as failure:
         if failure.code != ErrorCode.WIDENS:
             raise
-        now = _present(app, item)
+        current = _fetch_item(app, item)
         if can_ask():
             app.note(sanitized(failure.message))
             confirm("Send it to these readers?", otherwise="nothing was sent")
-    return app.answer(route.of(now.item), request)
+    return app.call_for_result(route.of(current.item), request)
 
 
 def _text_with_versions(app: App, item: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """Return a remark's text. If the user takes time to write it, also return the versions from before."""
     if words not in ((), ("-",)):
-        return text_given(words, "text"), ()
+        return text_from_arguments(words, "text"), ()
     # A comment stays with its readers, so a reply needs no versions.
-    before = None if comment_named(app, item) else _present(app, item)
-    text = text_given(words, "text")
-    click.get_current_context().meta[WRITTEN] = text
-    return text, () if before is None else before.shown or (before.id,)
+    detail = None if find_comment(app, item) else _fetch_item(app, item)
+    text = text_from_arguments(words, "text")
+    click.get_current_context().meta[WRITTEN_TEXT_KEY] = text
+    return text, () if detail is None else detail.shown or (detail.id,)
 
 
-def _present(app: App, item: str) -> ItemDetail:
+def _fetch_item(app: App, item: str) -> ItemDetail:
     return app.client.call(ITEM.of(item), ShowOptions(fetch=False))
 
 
-def comment_named(app: App, reference: str) -> Comment | None:
+def find_comment(app: App, reference: str) -> Comment | None:
     """Return the comment that a reference names; None if it names an item."""
     try:
         return app.client.call(COMMENT.of(reference))
     except Failure as failure:
-        if failure.code in _NO_COMMENT:
+        if failure.code in _NO_COMMENT_CODES:
             return None
         raise

@@ -19,14 +19,17 @@ if TYPE_CHECKING:
     from pkn_cli.context import App
 
 _MAX_ITEMS = 50
-Words = Iterator[tuple[str, str]]
+Completions = Iterator[tuple[str, str]]
 
 
-class Completed(click.types.StringParamType):
-    """Text that the shell can complete. `words` yields the values for a beginning, each with a help text."""
+class CompletedString(click.types.StringParamType):
+    """Text that the shell can complete.
 
-    def __init__(self, words: Callable[[App, str], Words]) -> None:
-        self._words = words
+    `list_completions` yields the values for a beginning, each with a help text.
+    """
+
+    def __init__(self, list_completions: Callable[[App, str], Completions]) -> None:
+        self._list_completions = list_completions
 
     def shell_complete(
         self, ctx: click.Context, param: click.Parameter, incomplete: str
@@ -35,13 +38,13 @@ class Completed(click.types.StringParamType):
 
         from pkn_cli.context import App
         from pkn_cli.failures import Failure
-        from pkn_cli.output.foreign import sanitized
+        from pkn_cli.output.safe_text import sanitized
 
         app = App(ctx.find_root().params.get("home"))
         try:
             return [
-                CompletionItem(_typed(word), help=sanitized(about))
-                for word, about in self._words(app, incomplete)
+                CompletionItem(_escape_for_click_script(word), help=sanitized(help_text))
+                for word, help_text in self._list_completions(app, incomplete)
                 # A name with replaced characters would name nothing.
                 if word.casefold().startswith(incomplete.casefold()) and sanitized(word) == word
             ]
@@ -50,7 +53,7 @@ class Completed(click.types.StringParamType):
             return []
 
 
-def _typed(word: str) -> str:
+def _escape_for_click_script(word: str) -> str:
     """Escape a word for click's script for bash, which users may have saved. It takes one backslash away."""
     from pkn_cli.shells import escaped_for_bash
 
@@ -59,7 +62,7 @@ def _typed(word: str) -> str:
     return escaped_for_bash(word).replace("\\", "\\\\")
 
 
-def _items(app: App, beginning: str, *, trash: bool = False) -> Words:
+def _complete_items(app: App, prefix: str, *, trash: bool = False) -> Completions:
     from pkn_cli.failures import Failure
     from pkn_cli.output.references import item_ref
     from pkn_protocol.control.summaries import ITEMS, ListFilter
@@ -67,13 +70,13 @@ def _items(app: App, beginning: str, *, trash: bool = False) -> Words:
 
     for item in app.client.call(ITEMS, ListFilter(limit=_MAX_ITEMS, trash=trash)).items:
         yield item_ref(item.item), item.title
-    if beginning:
+    if prefix:
         with suppress(Failure):  # An older daemon has no such route.
-            for title in app.client.call(TITLES, TitlesRequest(beginning, trash)).titles:
+            for title in app.client.call(TITLES, TitlesRequest(prefix, trash)).titles:
                 yield title, ""
 
 
-def _people(app: App, _: str) -> Words:
+def _complete_people(app: App, _: str) -> Completions:
     from pkn_cli.output.references import key_ref
     from pkn_protocol.control.people import PEOPLE
 
@@ -81,21 +84,21 @@ def _people(app: App, _: str) -> Words:
         yield person.petname or key_ref(person.id), person.name or ""
 
 
-def _tags(app: App, _: str) -> Words:
+def _complete_tags(app: App, _: str) -> Completions:
     from pkn_protocol.control.items import TAGS
 
     for tag in app.client.call(TAGS).tags:
         yield tag.tag, ""
 
 
-def _settings(app: App, _: str) -> Words:
+def _complete_settings(app: App, _: str) -> Completions:
     from pkn_protocol.control.status import SETTINGS
 
     for setting in app.client.call(SETTINGS).settings:
         yield setting.key, setting.meaning
 
 
-def _circles(app: App, _: str) -> Words:
+def _complete_circles(app: App, _: str) -> Completions:
     from pkn_protocol.control.circles import CIRCLES
 
     for circle in app.client.call(CIRCLES).circles:
@@ -103,24 +106,26 @@ def _circles(app: App, _: str) -> Words:
             yield circle.name, "a team"
 
 
-def _audiences(app: App, beginning: str) -> Words:
+def _complete_audiences(app: App, prefix: str) -> Completions:
     from pkn_cli.failures import Failure
 
     yield "trusted", "the people you trust"
     yield "public", "everybody"
     yield "private", "only you"
     with suppress(Failure):
-        yield from _circles(app, beginning)
-        yield from _people(app, beginning)
+        yield from _complete_circles(app, prefix)
+        yield from _complete_people(app, prefix)
 
 
-COMPLETED = {
-    **dict.fromkeys(("item", "question", "others", "what", "before", "after"), Completed(_items)),
-    "trashed": Completed(partial(_items, trash=True)),
-    **dict.fromkeys(("person", "people", "author"), Completed(_people)),
-    "tags": Completed(_tags),
-    **dict.fromkeys(("circle", "team"), Completed(_circles)),
-    "key": Completed(_settings),
-    "audience": Completed(_audiences),
+COMPLETED_TYPES = {
+    **dict.fromkeys(
+        ("item", "question", "others", "what", "before", "after"), CompletedString(_complete_items)
+    ),
+    "trashed": CompletedString(partial(_complete_items, trash=True)),
+    **dict.fromkeys(("person", "people", "author"), CompletedString(_complete_people)),
+    "tags": CompletedString(_complete_tags),
+    **dict.fromkeys(("circle", "team"), CompletedString(_complete_circles)),
+    "key": CompletedString(_complete_settings),
+    "audience": CompletedString(_complete_audiences),
 }
 """Types of parameters by their names, which mean the same in all commands."""

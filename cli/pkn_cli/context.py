@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING
 
 import click
 
-from pkn_cli.output.advised import program, typed
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.wrapping import wrapped_for
+from pkn_cli.output.command_hints import program_prefix, typed
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.wrapping import wrap_for_stream
 
 if TYPE_CHECKING:
     from pkn_cli.client import ControlClient
     from pkn_protocol.control.routes import Request, Result, Route
 
 
-EDITED = "pkn.edited"
+EDITOR_FILES_KEY = "pkn.edited"
 """Key of the editor's files in click's `meta`."""
-WRITTEN = "pkn.written"
+WRITTEN_TEXT_KEY = "pkn.written"
 """Key of the text that the user wrote in the editor, in the context of a command."""
 
 
-class Answered(Exception):
+class JsonPrinted(Exception):
     """End of a command that has printed its JSON."""
 
 
@@ -38,7 +38,7 @@ class App:
         self.home_option = home_option
         self.json = False
         self._client: ControlClient | None = None
-        self._warned: set[str] = set()
+        self._printed_warnings: set[str] = set()
 
     @property
     def home(self) -> Path:
@@ -52,22 +52,25 @@ class App:
             from pkn_cli.client import ControlClient
 
             self._client = ControlClient(
-                self.home, start_hint=f"start it with: {typed('up')}", warn=self.warn, program=program()
+                self.home,
+                start_hint=f"start it with: {typed('up')}",
+                warn=self.warn,
+                program=program_prefix(),
             )
             self._client.awaits_start = self._awaits_start
         return self._client
 
-    def answer(self, route: Route[Request, Result], request: Request | None = None) -> Result:
+    def call_for_result(self, route: Route[Request, Result], request: Request | None = None) -> Result:
         """Call the route whose reply is the command's result. With `--json` that ends the command."""
-        return self.result(route.reply, self.client.json(route, request))
+        return self.read_result(route.reply, self.client.json(route, request))
 
-    def result(self, shape: type[Result], reply: object) -> Result:
+    def read_result(self, shape: type[Result], reply: object) -> Result:
         """Return a reply as its shape. With `--json`, print it as it was received and end the command."""
         from pkn_cli.client import read
 
         if self.json:
             self.print_json(reply)
-            raise Answered
+            raise JsonPrinted
         return read(shape, reply)
 
     def print_json(self, document: object) -> None:
@@ -87,17 +90,17 @@ class App:
         """Print the line of `--ready`."""
         click.echo('{"ready": true}' if self.json else "ready")
 
-    def advise(self, text: str) -> None:
+    def say_wrapped(self, text: str) -> None:
         """Print a sentence on stdout, wrapped on a terminal."""
-        click.echo(wrapped_for(sys.stdout, sanitized(text)))
+        click.echo(wrap_for_stream(sys.stdout, sanitized(text)))
 
     def warn(self, problem: str) -> None:
         """Print a problem once, also with `--json`."""
-        if problem not in self._warned:
-            self._warned.add(problem)
+        if problem not in self._printed_warnings:
+            self._printed_warnings.add(problem)
             click.echo(f"pkn: {sanitized(problem)}", err=True)
 
     def note(self, text: str) -> None:
         """Print a line beside the result, on stderr. `--json` leaves it out."""
         if not self.json:
-            click.echo(wrapped_for(sys.stderr, sanitized(text)), err=True)
+            click.echo(wrap_for_stream(sys.stderr, sanitized(text)), err=True)

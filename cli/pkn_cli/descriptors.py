@@ -13,15 +13,15 @@ import click
 
 from pkn_cli.failures import Failure
 
-_DESCRIPTOR = re.compile(r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+")
-_MAX_LINKS = 8
+_DESCRIPTOR_PATH = re.compile(r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+")
+_MAX_SYMLINKS = 8
 
 
 def is_descriptor(path: str) -> bool:
     """Tell whether a path names a descriptor of this process, also through links."""
-    for _ in range(_MAX_LINKS):
+    for _ in range(_MAX_SYMLINKS):
         path = os.path.abspath(path)  # noqa: PTH100 - one link at a time
-        if _DESCRIPTOR.fullmatch(path):
+        if _DESCRIPTOR_PATH.fullmatch(path):
             return True
         try:
             path = str(Path(path).parent / Path(path).readlink())
@@ -30,20 +30,18 @@ def is_descriptor(path: str) -> bool:
     return False
 
 
-def path_for_daemon(path: str, *, otherwise: str = "name a file") -> str:
+def path_for_daemon(path: str, *, hint: str = "name a file") -> str:
     """Return the absolute path that another process opens. Links are the daemon's to judge.
 
     Raises:
-        Failure: it names a descriptor; `otherwise` is the advice.
+        Failure: it names a descriptor; `hint` is the advice.
     """
     if is_descriptor(path):
-        raise Failure(
-            "not-a-file", f"'{path}' is a stream of this command, which pknd cannot open", otherwise
-        )
+        raise Failure("not-a-file", f"'{path}' is a stream of this command, which pknd cannot open", hint)
     return os.path.abspath(path)  # noqa: PTH100
 
 
-def writable_by_daemon(path: str) -> str:
+def output_path_for_daemon(path: str) -> str:
     """Return the absolute path of a file that another process makes or replaces.
 
     Raises:
@@ -55,7 +53,7 @@ def writable_by_daemon(path: str) -> str:
     return str(absolute)
 
 
-def readable_by_daemon(path: str) -> str:
+def input_path_for_daemon(path: str) -> str:
     """Return an absolute path with the same content. A stream is copied to a file until the command ends."""
     if not is_descriptor(path):
         return path_for_daemon(path)

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import click
 
-from pkn_cli.context import EDITED
+from pkn_cli.context import EDITOR_FILES_KEY
 from pkn_cli.failures import Failure
 from pkn_system import system
 
-_INSTANT_SECONDS = 2.0
+_INSTANT_EXIT_SECONDS = 2.0
 """An editor that ends sooner without a change has probably left its window open."""
-_COARSEST_SECONDS = 2
-_NOT_FOUND = (126, 127)
+_MTIME_RESOLUTION_SECONDS = 2
+_NOT_STARTED_STATUSES = (126, 127)
 
 
 class EditorFile:
@@ -29,11 +29,11 @@ class EditorFile:
         folder = Path(tempfile.mkdtemp(prefix="pkn-text-"))
         system.make_private(folder)
         self.path = folder / "text.md"
-        self._before = text.encode("utf-8", "replace")
-        self._is_open = False
+        self._original_bytes = text.encode("utf-8", "replace")
+        self._may_still_be_open = False
         self.is_saved = False
         with os.fdopen(system.open_descriptor(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "wb") as file:
-            file.write(self._before)
+            file.write(self._original_bytes)
 
     def edit(self) -> None:
         """Run the editor, and wait for it.
@@ -42,44 +42,44 @@ class EditorFile:
             Failure: it did not start, ended with an error, or returned at once.
         """
         editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
-        began = time.monotonic()  # noqa: TID251 - the command has no Environment
+        started_at = time.monotonic()  # noqa: TID251 - the command has no Environment
         # An old date shows a save also where file times are coarse.
-        earlier = self.path.stat().st_mtime - _COARSEST_SECONDS
-        os.utime(self.path, (earlier, earlier))
-        saved = self._saved_at()
+        backdated = self.path.stat().st_mtime - _MTIME_RESOLUTION_SECONDS
+        os.utime(self.path, (backdated, backdated))
+        mtime_before = self._mtime_ns()
         try:
             status = system.run_editor(editor, self.path)
         except (OSError, subprocess.SubprocessError) as error:
             raise Failure("editor-failed", f'the editor "{editor}" did not start: {error}') from error
-        if status in _NOT_FOUND:
+        if status in _NOT_STARTED_STATUSES:
             raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
         if status:
             raise Failure(
                 "editor-failed", f'the editor "{editor}" ended with an error, so nothing was published'
             )
-        self.is_saved = self.is_changed or self._saved_at() not in (saved, None)
-        seconds = time.monotonic() - began  # noqa: TID251
-        self._is_open = not self.is_saved and seconds < _INSTANT_SECONDS
+        self.is_saved = self.is_changed or self._mtime_ns() not in (mtime_before, None)
+        seconds = time.monotonic() - started_at  # noqa: TID251
+        self._may_still_be_open = not self.is_saved and seconds < _INSTANT_EXIT_SECONDS
 
     @property
     def is_changed(self) -> bool:
         try:
-            return self.path.read_bytes() != self._before
+            return self.path.read_bytes() != self._original_bytes
         except FileNotFoundError:
             return False
 
-    def check_waited(self) -> None:
+    def check_editor_waited(self) -> None:
         """Raise Failure if the editor returned at once."""
-        if self._is_open:
+        if self._may_still_be_open:
             raise Failure(
                 "unchanged",
                 "the editor returned at once and you changed nothing, so nothing was published",
                 'an editor with its own window has to wait, as in EDITOR="code --wait"',
             )
 
-    def keep(self) -> str | None:
+    def keep_if_needed(self) -> str | None:
         """Keep the file after a failure if it matters, and return a sentence that names it."""
-        if not (self.is_changed or self._is_open):
+        if not (self.is_changed or self._may_still_be_open):
             self.remove()
             return None
         with suppress(FileNotFoundError):
@@ -97,7 +97,7 @@ class EditorFile:
         else:
             shutil.rmtree(self.path.parent, ignore_errors=True)
 
-    def _saved_at(self) -> int | None:
+    def _mtime_ns(self) -> int | None:
         try:
             return self.path.stat().st_mtime_ns
         except FileNotFoundError:
@@ -110,6 +110,6 @@ def open_editor(text: str) -> EditorFile:
         # What an editor appends begins on a line of its own.
         text += "\r\n" if "\r\n" in text else "\n"
     file = EditorFile(text)
-    click.get_current_context().meta.setdefault(EDITED, []).append(file)
+    click.get_current_context().meta.setdefault(EDITOR_FILES_KEY, []).append(file)
     file.edit()
     return file

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.asking import confirm, confirming
+from pkn_cli.confirmation import confirm, send_with_confirmation
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.published import print_remark
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.writing import text_from_editor, text_given
+from pkn_cli.text_input import text_from_arguments, text_from_editor
 from pkn_protocol.control.enclosures import (
     ENCLOSE,
     INTRODUCE,
@@ -28,25 +28,25 @@ def answer_with_note(
     app: App,
     item: str,
     words: tuple[str, ...],
-    wanted: PreviewRequest,
+    preview_request: PreviewRequest,
     *,
     edit: bool,
     for_readers: bool | None,
     yes: bool,
 ) -> None:
-    text = text_given(words, "text") if words else ""
-    preview = app.client.call(PREVIEW_ENCLOSURE.of(item), wanted)
+    text = text_from_arguments(words, "text") if words else ""
+    preview = app.client.call(PREVIEW_ENCLOSURE.of(item), preview_request)
     left_out = preview.left_out
     if edit:
-        edited = PreviewRequest(text=text_from_editor(preview.text, may_stay=True))
+        edited = PreviewRequest(text=text_from_editor(preview.text, allow_unchanged=True))
         preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited)
         left_out += preview.left_out
     if not yes:
         for line in preview.text.expandtabs(4).split("\n"):
             click.echo(f"  | {sanitized(line, prose=True)}", err=True)
         click.echo(err=True)
-    fates = [file.fate_in_words for file in preview.pictures]
-    for line in (*fates, *left_out):
+    picture_lines = [file.fate_in_words for file in preview.pictures]
+    for line in (*picture_lines, *left_out):
         click.echo(sanitized(line), err=True)
     if for_readers is None and preview.choices and not yes and can_ask():
         for_readers = _choose_readers(preview)
@@ -65,7 +65,7 @@ def answer_with_note(
             )
         confirm("Send this copy?", otherwise="nothing was sent")
     request = EncloseRequest(preview.text, text, for_readers=bool(for_readers))
-    print_remark(app, app.answer(ENCLOSE.of(preview.about), request), "answer")
+    print_remark(app, app.call_for_result(ENCLOSE.of(preview.about), request), "answer")
 
 
 def _choose_readers(preview: EnclosurePreview) -> bool:
@@ -77,9 +77,9 @@ def _choose_readers(preview: EnclosurePreview) -> bool:
 
 
 def introduce(app: App, item: str, words: tuple[str, ...], *, yes: bool) -> None:
-    text = text_given(words, "text") if words else ""
+    text = text_from_arguments(words, "text") if words else ""
 
-    def send(is_sure: bool) -> Remark:
-        return app.answer(INTRODUCE.of(item), IntroduceRequest(text, is_sure))
+    def send(confirmed: bool) -> Remark:
+        return app.call_for_result(INTRODUCE.of(item), IntroduceRequest(text, confirmed))
 
-    print_remark(app, confirming(send, yes=yes, question="Connect?"), "comment")
+    print_remark(app, send_with_confirmation(send, yes=yes, question="Connect?"), "comment")

@@ -11,7 +11,7 @@ from pkn_client import errors
 from pkn_client.errors import Suggestion as Suggestion
 
 # Errors in what the user typed. All others depend on the state of the daemon, and may pass.
-_WRONG_USAGE = ("usage", "bad-request", "bad-query", "bad-reference", "bad-value", "no-such-setting")
+_WRONG_USAGE_CODES = ("usage", "bad-request", "bad-query", "bad-reference", "bad-value", "no-such-setting")
 
 
 class Exit(IntEnum):
@@ -55,7 +55,7 @@ class Starting(errors.Starting, NotRunning):
     pass
 
 
-class AlreadyTold(Failure):
+class ReportedFailure(Failure):
     """Failure that the printed result already shows, such as damaged records in `verify`.
 
     `message` goes to stderr; with `--json` the document on stdout says everything.
@@ -66,17 +66,17 @@ class AlreadyTold(Failure):
 
 
 class Interrupted(Failure):
-    """The user pressed Ctrl-C. `done` says what is done already, `hint` how to continue."""
+    """The user pressed Ctrl-C. `progress` says what is done already, `hint` how to continue."""
 
-    def __init__(self, done: str, hint: str = "") -> None:
-        super().__init__("interrupted", f"interrupted: {done}", hint, status=Exit.INTERRUPTED)
+    def __init__(self, progress: str, hint: str = "") -> None:
+        super().__init__("interrupted", f"interrupted: {progress}", hint, status=Exit.INTERRUPTED)
 
 
 def as_failure(error: errors.Error) -> Failure:
     """Give an error of the library its exit status."""
     if isinstance(error, errors.NotRunning):
         return Starting() if isinstance(error, errors.Starting) else NotRunning(error.hint, error.message)
-    status = Exit.WRONG_USAGE if error.code in _WRONG_USAGE else Exit.FAILED
+    status = Exit.WRONG_USAGE if error.code in _WRONG_USAGE_CODES else Exit.FAILED
     return Failure(error.code, error.message, error.hint, candidates=error.candidates, status=status)
 
 
@@ -91,7 +91,7 @@ def as_failures() -> Iterator[None]:
         raise as_failure(error) from error
 
 
-def no_file(path: str, hint: str = "check the path", *, what: str = "file") -> Failure:
+def missing_file_failure(path: str, hint: str = "check the path", *, noun: str = "file") -> Failure:
     """Say why a path gives no file: there may well be one, in a folder that is closed to the user."""
     try:
         os.stat(path)  # noqa: PTH116 - pathlib slows the start
@@ -103,5 +103,5 @@ def no_file(path: str, hint: str = "check the path", *, what: str = "file") -> F
         if path.count('"') == 1:
             # Windows PowerShell passes '.\My Notes\' with a quote, and the further arguments in it.
             hint = "in PowerShell, leave out the backslash at the end of the path"
-        return Failure("no-such-file", f"there is no {what} '{path}'", hint)
+        return Failure("no-such-file", f"there is no {noun} '{path}'", hint)
     return Failure("no-such-file", f"'{path}' is not a regular file", hint)

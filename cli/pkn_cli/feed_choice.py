@@ -12,18 +12,19 @@ from pkn_protocol.control.feeds import DEFAULT_ITEMS, MAX_ITEMS, FeedChoice, Pod
 from pkn_protocol.control.kinds import Kind
 
 
-def choice_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options; `choice_of` takes their values."""
+def feed_choice_options(function: Callable[..., None]) -> Callable[..., None]:
+    """Add the options; `parse_feed_choice` takes their values."""
     for option in reversed(
         (
-            options.filters(default_limit=DEFAULT_ITEMS, most=MAX_ITEMS),
+            options.filters(default_limit=DEFAULT_ITEMS, maximum=MAX_ITEMS),
             click.option("--query", metavar="WORDS", help="Only matches of WORDS, or of a saved question."),
             click.option("--all", "everybody", is_flag=True, help="Include items by other people."),
             options.to(
                 "audience",
                 metavar="AUDIENCE",
                 default="public",
-                help=f"Include what these readers may see (default: public items alone). {options.AUDIENCES}",
+                help="Include what these readers may see (default: public items alone). "
+                f"{options.AUDIENCE_HELP}",
             ),
             click.option(
                 "--podcast", is_flag=True, help="Only recordings and films, as RSS 2.0 for players."
@@ -44,7 +45,7 @@ def choice_options(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
-def choice_of(
+def parse_feed_choice(
     tags: tuple[str, ...],
     author: str | None,
     kind: str | None,
@@ -54,12 +55,20 @@ def choice_of(
     everybody: bool,
     audience: str,
     podcast: bool,
-    **facts: Any,
+    **podcast_fields: Any,
 ) -> FeedChoice:
-    given = [name for name, value in facts.items() if value]
-    if given and not podcast:
-        raise click.UsageError(f"--{given[0]} describes a podcast: add --podcast")
-    show = Podcast(**facts) if podcast else None
+    given_fields = [name for name, value in podcast_fields.items() if value]
+    if given_fields and not podcast:
+        raise click.UsageError(f"--{given_fields[0]} describes a podcast: add --podcast")
+    podcast_details = Podcast(**podcast_fields) if podcast else None
     return FeedChoice(
-        tags, author, None if kind is None else Kind(kind), since, query, audience, everybody, limit, show
+        tags,
+        author,
+        None if kind is None else Kind(kind),
+        since,
+        query,
+        audience,
+        everybody,
+        limit,
+        podcast_details,
     )

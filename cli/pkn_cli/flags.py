@@ -13,29 +13,29 @@ import click
 _FLAGS = ("-h", "--json")
 
 
-def flags_among(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
+def find_flags(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
     """Map the places of the arguments that are meant as one of these flags to that flag."""
     if not set(_FLAGS) & set(arguments):
         return {}
     flags: dict[int, str] = {}
     command: click.Command = root
     has_words = False
-    values_to_come = 0
-    for place, word in enumerate(arguments):
-        if values_to_come:
-            values_to_come -= 1
+    pending_values = 0
+    for index, word in enumerate(arguments):
+        if pending_values:
+            pending_values -= 1
         elif word == "--":
             break
         elif word in _FLAGS:
-            is_alone = not has_words and place == len(arguments) - 1
-            takes_hyphens = _acting(command).context_settings.get("ignore_unknown_options")
+            is_alone = not has_words and index == len(arguments) - 1
+            takes_hyphens = _effective_command(command).context_settings.get("ignore_unknown_options")
             if word != "-h" or is_alone or not takes_hyphens:
-                flags[place] = word
+                flags[index] = word
         elif word.startswith("-"):
-            values_to_come = _values_after(_acting(command), word)
+            pending_values = _count_option_values(_effective_command(command), word)
             has_words = True
-        elif below := _subcommand(command, word):
-            command = below
+        elif subcommand := _subcommand(command, word):
+            command = subcommand
             has_words = False
         else:
             has_words = True
@@ -46,12 +46,12 @@ def _subcommand(command: click.Command, word: str) -> click.Command | None:
     return command.get_command(click.Context(command), word) if isinstance(command, click.Group) else None
 
 
-def _acting(command: click.Command) -> click.Command:
+def _effective_command(command: click.Command) -> click.Command:
     """Return the command that gets the arguments, which is the default one of some groups."""
     return _subcommand(command, getattr(command, "default", "")) or command
 
 
-def _values_after(command: click.Command, word: str) -> int:
+def _count_option_values(command: click.Command, word: str) -> int:
     """Count the following words that are values of the option in `word`, which may hold the first itself."""
     name, equals, _ = word.partition("=")
     for option in command.params:

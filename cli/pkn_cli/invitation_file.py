@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from pkn_cli.descriptors import is_descriptor
-from pkn_cli.failures import Failure, no_file
+from pkn_cli.failures import Failure, missing_file_failure
 from pkn_protocol.invitations.message import (
     INVITATION_FILE_SUFFIX,
     MAX_FILE_BYTES,
@@ -20,19 +20,19 @@ def read_invitation_file(path: Path) -> str:
     """Read the text in which the daemon looks for the invitation. Raises Failure."""
     try:
         if not (path.is_file() or is_descriptor(str(path))):
-            raise no_file(str(path))
+            raise missing_file_failure(str(path))
         with path.open("rb") as file:
             return decode_file(file.read(MAX_FILE_BYTES))
     except OSError as error:
         raise Failure("system", f"{path} cannot be read: {error.strerror}", "save it again") from None
 
 
-def write_invitation_file(place: Path, message: InvitationMessage) -> Path:
+def write_invitation_file(path: Path, message: InvitationMessage) -> Path:
     """Write a message into a folder, or under a name that gets the suffix. Raises OSError."""
-    if place.is_dir():
-        place /= message.file_name
-    elif place.suffix.lower() != INVITATION_FILE_SUFFIX:
-        place = place.with_name(place.name + INVITATION_FILE_SUFFIX)
-    with os.fdopen(system.open_descriptor(place, os.O_WRONLY | os.O_CREAT | os.O_TRUNC), "wb") as file:
+    if path.is_dir():
+        path /= message.file_name
+    elif path.suffix.lower() != INVITATION_FILE_SUFFIX:
+        path = path.with_name(path.name + INVITATION_FILE_SUFFIX)
+    with os.fdopen(system.open_descriptor(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC), "wb") as file:
         file.write(message.text.encode())
-    return place
+    return path

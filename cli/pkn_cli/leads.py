@@ -8,9 +8,9 @@ import click
 
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.alerts import is_due
+from pkn_cli.output.alerts import claim_hint
 from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_protocol.control.status import (
     GIVE_LEADS,
@@ -23,9 +23,9 @@ from pkn_protocol.control.status import (
 )
 
 
-def note_leads(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
+def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
     """Tell a new home once, and ask an upgraded one. A script does not use up the telling on a terminal."""
-    leads = None if app.json else _state(app, status)
+    leads = None if app.json else _fetch_leads_state(app, status)
     if leads is None or not leads.is_default:
         return
     # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
@@ -33,9 +33,9 @@ def note_leads(app: App, status: Status | None = None, *, may_ask: bool = True) 
         app.note(f"pkn can name your friends to others. {GIVE_LEADS_WARNING}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
-        other = "false" if answer == "true" else "true"
-        app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, other)}")
-    elif is_due(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
+        opposite = "false" if answer == "true" else "true"
+        app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, opposite)}")
+    elif claim_hint(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
         if leads.gives:
             app.note(f"pkn names your friends to others. {GIVE_LEADS_WARNING}")
             app.note(f"to prevent that: {typed('config set {} false', GIVE_LEADS)}")
@@ -44,7 +44,7 @@ def note_leads(app: App, status: Status | None = None, *, may_ask: bool = True) 
             app.note(f"to allow that: {typed('config set {} true', GIVE_LEADS)}")
 
 
-def _state(app: App, status: Status | None) -> LeadsState | None:
+def _fetch_leads_state(app: App, status: Status | None) -> LeadsState | None:
     try:
         return (status or app.client.call(STATUS)).leads
     except Failure:

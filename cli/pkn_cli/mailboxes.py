@@ -9,13 +9,13 @@ from urllib.parse import unquote, urlsplit
 
 import click
 
-from pkn_cli.asking import confirm, confirming
+from pkn_cli.confirmation import confirm, send_with_confirmation
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import ago, count, moment, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import ago, count, format_time, size
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import CIRCLE
@@ -31,77 +31,79 @@ from pkn_protocol.control.mailboxes import (
 )
 from pkn_protocol.control.people import PERSON
 
-USER, PASSWORD = "PKN_MAILBOX_USER", "PKN_MAILBOX_PASSWORD"
+USER_VARIABLE, PASSWORD_VARIABLE = "PKN_MAILBOX_USER", "PKN_MAILBOX_PASSWORD"
 
 
-def place_of(text: str) -> MailboxPlace:
+def parse_mailbox_place(text: str) -> MailboxPlace:
     """Make a folder absolute. For a server, take user and password from the environment, or ask."""
     text = text.strip().strip('"')
     if not text:
         raise click.UsageError("the mailbox's place is empty; give a folder or an address")
     if "://" not in text:
         return MailboxPlace(os.path.abspath(os.path.expanduser(text)))  # noqa: PTH100, PTH111
-    user, password = os.environ.get(USER, ""), os.environ.get(PASSWORD, "")
+    user, password = os.environ.get(USER_VARIABLE, ""), os.environ.get(PASSWORD_VARIABLE, "")
     with suppress(ValueError):  # The daemon says what is wrong with it.
         if (parts := urlsplit(text)).password:
             return MailboxPlace(text)
         user = unquote(parts.username or "") or user
     if can_ask():
-        names = ("Access key ID", "Secret access key") if text.startswith("s3") else ("User name", "Password")
-        user = user or _prompt(names[0])
-        password = password or (user and click.prompt(names[1], hide_input=True, err=True))
-    elif user and PASSWORD not in os.environ:
-        raise click.UsageError(f"the password is missing; set {PASSWORD}")
+        labels = (
+            ("Access key ID", "Secret access key") if text.startswith("s3") else ("User name", "Password")
+        )
+        user = user or _prompt(labels[0])
+        password = password or (user and click.prompt(labels[1], hide_input=True, err=True))
+    elif user and PASSWORD_VARIABLE not in os.environ:
+        raise click.UsageError(f"the password is missing; set {PASSWORD_VARIABLE}")
     return MailboxPlace(text, user, password)
 
 
-def ask_for_place(app: App) -> MailboxPlace | None:
+def ask_for_mailbox_place(app: App) -> MailboxPlace | None:
     text = _prompt("The mailbox's folder or address (Enter to skip)") if can_ask() and not app.json else ""
-    return place_of(text) if text else None
+    return parse_mailbox_place(text) if text else None
 
 
 def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
     def send(yes: bool) -> Mailbox:
         with StatusLine("opening the mailbox", enabled=not app.json):
             reply = app.client.json(USE_MAILBOX.of(team), replace(request, yes=yes))
-        return app.result(Mailbox, reply)
+        return app.read_result(Mailbox, reply)
 
-    return confirming(send, yes=request.yes, question="Use this place anyway?")
+    return send_with_confirmation(send, yes=request.yes, question="Use this place anyway?")
 
 
 def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
     """Stop or end a mailbox. Name what waits there: on a terminal before, and to a script after."""
 
-    def warn(mailbox: Mailbox) -> bool:
-        fate = (
+    def warn_of_undecided(mailbox: Mailbox) -> bool:
+        consequence = (
             "requests end with the mailbox, and work is lost with its files"
             if for_all
             else "only the mailbox has that, so this computer forgets it"
         )
         if mailbox.undecided:
-            app.warn(f"you have not decided on {', '.join(mailbox.undecided)}; {fate}")
+            app.warn(f"you have not decided on {', '.join(mailbox.undecided)}; {consequence}")
         return bool(mailbox.undecided)
 
-    if not yes and can_ask() and (warn(app.client.call(MAILBOX.of(team))) or for_all):
+    if not yes and can_ask() and (warn_of_undecided(app.client.call(MAILBOX.of(team))) or for_all):
         question = "All members then need connections again. End it?" if for_all else "Stop anyway?"
         confirm(question, otherwise="nothing was changed")
-    warn(stopped := app.answer((END_MAILBOX if for_all else STOP_MAILBOX).of(team)))
+    warn_of_undecided(stopped := app.call_for_result((END_MAILBOX if for_all else STOP_MAILBOX).of(team)))
     return stopped
 
 
 def offer_mailbox(app: App, team: str, hint: str) -> None:
     """Ask a newcomer for the place. They are in the team, whatever comes of it."""
     app.note(f"{team} has a mailbox: {hint}")
-    while place := ask_for_place(app):
+    while place := ask_for_mailbox_place(app):
         try:
             print_mailbox(app, use_mailbox(app, team, MailboxRequest(place)))
             return
         except Failure as failure:
             app.note(f"pkn: {failure.message}")
-    app.note(f"to use it: {_naming(team)}")
+    app.note(f"to use it: {_use_mailbox_command(team)}")
 
 
-def confirm_removal(app: App, team: str, people: tuple[str, ...]) -> None:
+def confirm_admin_removal(app: App, team: str, people: tuple[str, ...]) -> None:
     """Ask before an admin is removed from a team with a mailbox."""
     circle = app.client.call(CIRCLE.of(team))
     if not (circle.mailbox and circle.admin):
@@ -117,7 +119,7 @@ def confirm_removal(app: App, team: str, people: tuple[str, ...]) -> None:
 def print_mailbox(app: App, mailbox: Mailbox) -> None:
     if not (mailbox.hint or mailbox.address):
         app.say(f"{sanitized(mailbox.circle)} has no mailbox")
-        app.note(f"an admin sets one up with: {_naming(mailbox.circle)}")
+        app.note(f"an admin sets one up with: {_use_mailbox_command(mailbox.circle)}")
         return
     fields = {
         "team": mailbox.circle,
@@ -133,20 +135,24 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
         fields["followed"] = ", ".join(mailbox.followed)
         fields["not followed"] = ", ".join(mailbox.not_followed)
     if mailbox.waits_until:
-        fields["waiting"] = f"for more files until {moment(mailbox.waits_until)}, since one removes an admin"
+        fields["waiting"] = (
+            f"for more files until {format_time(mailbox.waits_until)}, since one removes an admin"
+        )
     if mailbox.pending_removals:
-        why = (
+        reason = (
             "it vanished from the storage" if mailbox.removal_vanished else "no other member has confirmed it"
         )
-        fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {why}"
+        fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {reason}"
     print_fields([(name, sanitized(value or "")) for name, value in fields.items()])
     for line in mailbox.held_back:
         app.note(sanitized(line))
-    note_guests(app, mailbox)
+    print_guest_requests(app, mailbox)
     if not mailbox.address:
-        app.note(f"to use it here: {_naming(mailbox.circle)}")
+        app.note(f"to use it here: {_use_mailbox_command(mailbox.circle)}")
     elif mailbox.unconfirmed:
-        app.note(f"an admin has changed the mailbox, so confirm its place: {_naming(mailbox.circle)}")
+        app.note(
+            f"an admin has changed the mailbox, so confirm its place: {_use_mailbox_command(mailbox.circle)}"
+        )
     elif mailbox.left_behind:
         app.note(
             f'the members may still use "{sanitized(mailbox.left_behind)}"; a new --hint moves it for all'
@@ -155,14 +161,14 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
         app.note("each member needs access to the place, and names it on their own computer")
 
 
-def note_guests(app: App, mailbox: Mailbox) -> None:
+def print_guest_requests(app: App, mailbox: Mailbox) -> None:
     for guest in mailbox.guests:
-        admitting = typed("team mailbox {} --admit {}", mailbox.circle, guest.id)
+        admit_command = typed("team mailbox {} --admit {}", mailbox.circle, guest.id)
         app.note(f"“{sanitized(guest.name)}” asked to join, by a link that has expired")
-        app.note(f"until {moment(guest.until)} you can --decline, or: {admitting}")
+        app.note(f"until {format_time(guest.until)} you can --decline, or: {admit_command}")
 
 
-def _naming(team: str) -> str:
+def _use_mailbox_command(team: str) -> str:
     return typed("team mailbox {} PLACE", team)
 
 

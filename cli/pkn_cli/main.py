@@ -6,13 +6,13 @@ import gc
 import os
 import sys
 
-_OBJECTS_BEFORE_COLLECTION = 100_000
+_GC_THRESHOLD = 100_000
 """Most commands end before they make so many. Their objects are loaded modules, which are no garbage."""
 
 
 def main() -> None:
     """Run the command line, and end the process with the exit status."""
-    gc.set_threshold(_OBJECTS_BEFORE_COLLECTION)
+    gc.set_threshold(_GC_THRESHOLD)
     _open_closed_streams()
     from pkn_cli.root import pkn
     from pkn_system import system

@@ -11,12 +11,12 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
-AUDIENCES = "AUDIENCE is trusted, public, private, a team or a person."
+AUDIENCE_HELP = "AUDIENCE is trusted, public, private, a team or a person."
 _MAX_TIMEOUT_SECONDS = 600.0
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
 
-def _moment(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
+def _parse_time(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
     """Convert a date (2026-03-01, local time) or a time span back (7d) to milliseconds since the epoch."""
     if text is None:
         return None
@@ -30,19 +30,19 @@ def _moment(context: click.Context, parameter: click.Parameter, text: str | None
         raise click.BadParameter(str(error), context, parameter) from None
 
 
-def filters(*, default_limit: int, most: int) -> _Decorator:
+def filters(*, default_limit: int, maximum: int) -> _Decorator:
     """Add the filters of `query` and `list`: --tag, --author, --kind, --since, --limit."""
-    return combined(plain_filters(), limit(default_limit, most))
+    return combined(item_filters(), limit(default_limit, maximum))
 
 
-def limit(default: int, most: int) -> _Decorator:
+def limit(default: int, maximum: int) -> _Decorator:
     text = f"Show at most N items (default {default})."
     return combined(
-        click.option("--limit", type=click.IntRange(1, most), default=default, metavar="N", help=text)
+        click.option("--limit", type=click.IntRange(1, maximum), default=default, metavar="N", help=text)
     )
 
 
-def plain_filters() -> _Decorator:
+def item_filters() -> _Decorator:
     """Add the filters that choose items, without --limit."""
     return combined(
         click.option(
@@ -70,35 +70,35 @@ def ready() -> _Decorator:
 
 
 def since(help_text: str) -> _Decorator:
-    return combined(click.option("--since", callback=_moment, metavar="WHEN", help=help_text))
+    return combined(click.option("--since", callback=_parse_time, metavar="WHEN", help=help_text))
 
 
 def audience(help_text: str) -> _Decorator:
     """Add --to, which takes a circle or a person as well."""
-    return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCES}")
+    return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCE_HELP}")
 
 
-def to(name: str, *, default: str | None = None, **settings: Any) -> _Decorator:
+def to(name: str, *, default: str | None = None, **option_settings: Any) -> _Decorator:
     """Add --to as the parameter `name`. Two audiences are refused, where click would take the last one."""
 
-    def only(context: click.Context, _: click.Parameter, given: tuple[str, ...]) -> str | None:
-        if len(different := dict.fromkeys(given)) > 1:
-            named = " and ".join(f"'{one}'" for one in different)
+    def single_audience(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
+        if len(distinct := dict.fromkeys(audiences)) > 1:
+            quoted = " and ".join(f"'{name}'" for name in distinct)
             raise click.UsageError(
-                f"--to takes one audience, not {named}; a team can hold several people", context
+                f"--to takes one audience, not {quoted}; a team can hold several people", context
             )
-        return given[0] if given else default
+        return audiences[0] if audiences else default
 
-    return combined(click.option("--to", name, multiple=True, callback=only, **settings))
+    return combined(click.option("--to", name, multiple=True, callback=single_audience, **option_settings))
 
 
 def team(help_text: str = "Only what is in this team.") -> _Decorator:
     return combined(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
 
 
-def timeout(awaited: str, default: float, most: float = _MAX_TIMEOUT_SECONDS) -> _Decorator:
-    text = f"Wait at most S seconds for {awaited} (default {default:.0f})."
-    seconds = click.FloatRange(0.001, most)
+def timeout(awaited_event: str, default: float, maximum: float = _MAX_TIMEOUT_SECONDS) -> _Decorator:
+    text = f"Wait at most S seconds for {awaited_event} (default {default:.0f})."
+    seconds = click.FloatRange(0.001, maximum)
     return combined(click.option("--timeout", type=seconds, default=default, metavar="S", help=text))
 
 
@@ -135,7 +135,7 @@ def combined(*options: _Decorator) -> _Decorator:
     return decorate
 
 
-def minutes(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
+def parse_minutes(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
     """Read a length of time, such as 12h."""
     try:
         return None if text is None else minutes_of(text)

@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import click
 
-from pkn_cli.asking import confirm
 from pkn_cli.client import read
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold, Failure
+from pkn_cli.failures import Failure, ReportedFailure
 from pkn_cli.output.amounts import count
-from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.deliveries import add_undelivered_changes, note_deletions
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, ReadersRequest
@@ -24,50 +24,52 @@ from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, Readers
 
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
     """Give an item or a circle's folder other readers. Print the plan on stderr, and then what is new."""
-    route, asks = CHANGE_READERS.of(item), not request.confirmed and can_ask()
+    route, should_ask = CHANGE_READERS.of(item), not request.confirmed and can_ask()
     # On a terminal the user reads what would be erased, and can say no.
-    request = replace(request, circle=circle, others=request.others or asks)
+    request = replace(request, circle=circle, others=request.others or should_ask)
     with StatusLine("reading", enabled=not app.json):
         try:
-            planned = app.client.call(route, replace(request, dry_run=True))
+            plan = app.client.call(route, replace(request, dry_run=True))
         except Failure as failure:
             if not failure.is_unknown_key("others"):
                 raise
             # A daemon from before an update erases nothing.
             request = replace(request, others=False)
-            planned = app.client.call(route, replace(request, dry_run=True))
-    if asks or not app.json:
-        for line in planned.plan:
+            plan = app.client.call(route, replace(request, dry_run=True))
+    if should_ask or not app.json:
+        for line in plan.plan:
             app.note(sanitized(f"{line[:1].upper()}{line[1:]}."))
-    if planned.pages == 0:
+    if plan.pages == 0:
         # A page that changes meanwhile must not go without a question.
         request = replace(request, dry_run=True)
-    elif asks and planned.published is None:
-        question = "Update the copies?" if planned.updates else "Go on?"
-        if planned.erases:
+    elif should_ask and plan.published is None:
+        question = "Update the copies?" if plan.updates else "Go on?"
+        if plan.erases:
             question = "Erase this for good, and go on? (--keep makes a copy instead.)"
         confirm(question, otherwise="nothing was changed")
-        if planned.new_readers and not request.signatures:
-            names = sanitized(", ".join(planned.new_readers))
+        if plan.new_readers and not request.signatures:
+            names = sanitized(", ".join(plan.new_readers))
             question = f"Show the signatures, signed texts and comments to {names} too?"
             request = replace(request, signatures=click.confirm(question, err=True))
     # A copy erases nothing, but `others` decides which attachments it gets.
-    others = planned.erases or (request.keep and request.others)
+    others = plan.erases or (request.keep and request.others)
     with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks, others=others))
+        reply = app.client.json(
+            route, replace(request, confirmed=request.confirmed or should_ask, others=others)
+        )
     if circle is None:
-        shown = with_deliveries(app, reply["published"] | {"plan": reply["plan"]})
-        print_published(app, app.result(Published, shown))
+        published_json = add_undelivered_changes(app, reply["published"] | {"plan": reply["plan"]})
+        print_published(app, app.read_result(Published, published_json))
         note_deletions(app)
         return
-    done = read(ReadersChanged, reply)
+    result = read(ReadersChanged, reply)
     if app.json:
-        app.print_json(with_deliveries(app, reply))
+        app.print_json(add_undelivered_changes(app, reply))
     else:
-        for published in done.moved:
+        for published in result.moved:
             print_published(app, published)
-        for one in done.left:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {sanitized(one.reason)}")
+        for unmoved in result.left:
+            app.note(f"{item_ref(unmoved.id)} {title_of(unmoved.title)} stays: {sanitized(unmoved.reason)}")
     note_deletions(app)
-    if done.left:
-        raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")
+    if result.left:
+        raise ReportedFailure(f"{count(len(result.left), 'item')} could not be moved")

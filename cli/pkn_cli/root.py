@@ -11,13 +11,22 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
-from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, NEVER_GUESSED, TOUR, resolve
+from pkn_cli.catalogue import (
+    ALIASES,
+    COMMAND_HINTS,
+    COMMANDS,
+    EVERYDAY_COMMANDS,
+    HABITUAL_NAMES,
+    NEVER_SUGGESTED,
+    TOUR_COMMANDS,
+    resolve_command_name,
+)
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
+from pkn_cli.error_reporting import run_and_report_errors, wants_json
 from pkn_cli.failures import Exit as Status
 from pkn_cli.failures import Failure
-from pkn_cli.flags import flags_among
-from pkn_cli.reporting import run_reported, wants_json
+from pkn_cli.flags import find_flags
 
 
 class RootGroup(click.Group):
@@ -27,14 +36,14 @@ class RootGroup(click.Group):
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        name = resolve(cmd_name)
+        name = resolve_command_name(cmd_name)
         if name is None:
             return None
         from importlib import import_module
 
         module = import_module(f"pkn_cli.commands.{COMMANDS[name].module}")
-        declared = (one for one in vars(module).values() if isinstance(one, click.Command))
-        return next(one for one in declared if one.name == name)
+        declared = (member for member in vars(module).values() if isinstance(member, click.Command))
+        return next(command for command in declared if command.name == name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -52,14 +61,17 @@ class RootGroup(click.Group):
         if typed == "version" and not ctx.resilient_parsing:
             _print_version(as_json=wants_json(args))
             ctx.exit()
-        if resolve(typed) is None and not typed.startswith("-"):
+        if resolve_command_name(typed) is None and not typed.startswith("-"):
             raise Failure(
-                "usage", f"there is no command {typed!r}", _nearest(typed), status=Status.WRONG_USAGE
+                "usage",
+                f"there is no command {typed!r}",
+                _unknown_command_hint(typed),
+                status=Status.WRONG_USAGE,
             )
-        if typed in HABITS and not wants_json(args):
-            click.echo(f"pkn: {typed} is called {HABITS[typed]} here", err=True)
+        if typed in HABITUAL_NAMES and not wants_json(args):
+            click.echo(f"pkn: {typed} is called {HABITUAL_NAMES[typed]} here", err=True)
         # Usage lines show the command's own name, even if the user typed another one.
-        return super().resolve_command(ctx, [resolve(typed) or typed, *args[1:]])
+        return super().resolve_command(ctx, [resolve_command_name(typed) or typed, *args[1:]])
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_commands(ctx, formatter)
@@ -67,12 +79,14 @@ class RootGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         sections: dict[str, list[tuple[str, str]]] = {}
-        first = dict.fromkeys(TOUR, "First steps") | dict.fromkeys(EVERYDAY, "Every day")
-        for name in dict.fromkeys((*first, *COMMANDS)):
+        featured_sections = dict.fromkeys(TOUR_COMMANDS, "First steps") | dict.fromkeys(
+            EVERYDAY_COMMANDS, "Every day"
+        )
+        for name in dict.fromkeys((*featured_sections, *COMMANDS)):
             entry = COMMANDS[name]
-            also = [alias for alias, target in ALIASES.items() if target == name]
-            summary = f"{entry.summary} (alias: {', '.join(also)})" if also else entry.summary
-            sections.setdefault(first.get(name, entry.section), []).append((name, summary))
+            aliases = [alias for alias, target in ALIASES.items() if target == name]
+            summary = f"{entry.summary} (alias: {', '.join(aliases)})" if aliases else entry.summary
+            sections.setdefault(featured_sections.get(name, entry.section), []).append((name, summary))
         # One width for all sections, so that their columns stand in line.
         width = max(map(len, COMMANDS))
         for section, rows in sections.items():
@@ -103,45 +117,47 @@ class RootGroup(click.Group):
     ) -> NoReturn:
         """Run the command line, report errors in one line, and end the process with the exit status."""
         if complete_var or "_PKN_COMPLETE" in os.environ:
-            _complete(self, complete_var or "_PKN_COMPLETE")
+            _answer_completion(self, complete_var or "_PKN_COMPLETE")
             sys.exit(Status.DONE)
         arguments = sys.argv[1:] if args is None else list(args)
-        flags = flags_among(self, arguments)
-        arguments = ["--help" if flags.get(place) == "-h" else word for place, word in enumerate(arguments)]
+        flags = find_flags(self, arguments)
+        arguments = ["--help" if flags.get(index) == "-h" else word for index, word in enumerate(arguments)]
 
         def run() -> None:
             # This is click's own main without its handling of broken pipes and Ctrl-C.
             with suppress(Exit), self.make_context(prog_name or "pkn", arguments, **extra) as context:
                 self.invoke(context)
 
-        sys.exit(run_reported(run, as_json="--json" in flags.values()))
+        sys.exit(run_and_report_errors(run, as_json="--json" in flags.values()))
 
 
-def _complete(root: click.Group, variable: str) -> None:
+def _answer_completion(root: click.Group, variable: str) -> None:
     """Answer a shell's request for completions. Any message would land in the line that the user types."""
     from pkn_cli import shells
 
     instruction = os.environ.get(variable, "")
-    with suppress(Exception), open(os.devnull, "w") as nowhere, redirect_stderr(nowhere):  # noqa: PTH123
-        if instruction.startswith(shells.INSTRUCTION):
-            for line in shells.answer(root, instruction.removeprefix(shells.INSTRUCTION)):
+    with suppress(Exception), open(os.devnull, "w") as devnull, redirect_stderr(devnull):  # noqa: PTH123
+        if instruction.startswith(shells.INSTRUCTION_PREFIX):
+            for line in shells.completion_lines(root, instruction.removeprefix(shells.INSTRUCTION_PREFIX)):
                 click.echo(line)
         else:
             click.Group.main(root, [], "pkn", variable, standalone_mode=False)
 
 
-def _nearest(typed: str) -> str:
+def _unknown_command_hint(typed: str) -> str:
     import difflib
 
-    if typed in ACTS:
-        return ACTS[typed]
-    for near in difflib.get_close_matches(typed, [*COMMANDS, *ALIASES, *HABITS], n=1, cutoff=0.7):
-        if resolve(near) not in NEVER_GUESSED:
-            return f"did you mean pkn {resolve(near)}?"
+    if typed in COMMAND_HINTS:
+        return COMMAND_HINTS[typed]
+    for close_match in difflib.get_close_matches(
+        typed, [*COMMANDS, *ALIASES, *HABITUAL_NAMES], n=1, cutoff=0.7
+    ):
+        if resolve_command_name(close_match) not in NEVER_SUGGESTED:
+            return f"did you mean pkn {resolve_command_name(close_match)}?"
     return "pkn --help lists all commands"
 
 
-def _show_version(context: click.Context, _: click.Parameter, value: bool) -> None:
+def _on_version_option(context: click.Context, _: click.Parameter, value: bool) -> None:
     if value and not context.resilient_parsing:
         _print_version(as_json=False)
         context.exit()
@@ -173,7 +189,7 @@ def _print_version(*, as_json: bool) -> None:
     is_flag=True,
     expose_value=False,
     is_eager=True,
-    callback=_show_version,
+    callback=_on_version_option,
     help="Show the version.",
 )
 @click.pass_context

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 import click
 from click.shell_completion import CompletionItem, ShellComplete, split_arg_string
 
-INSTRUCTION = "line_"
+INSTRUCTION_PREFIX = "line_"
 """The scripts set `_PKN_COMPLETE` to this and their shell's name. Saved scripts of click use other values."""
 
 SCRIPTS = {
@@ -73,21 +73,21 @@ complete --no-files --command pkn --arguments '(_pkn_completion)'
 """,
 }
 
-_SENTINEL = "\x01"
+_CURSOR_MARK = "\x01"
 """Stands for the cursor, so that a line that ends in a space has a last word."""
 _QUOTES = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|(['"])""")
-_SPECIAL = {"": re.compile(r"""[\s'"\\$&();<>|`*?\[\]{}!#~]"""), '"': re.compile(r'["\\$`]')}
+_SPECIAL_CHARS_BY_QUOTE = {"": re.compile(r"""[\s'"\\$&();<>|`*?\[\]{}!#~]"""), '"': re.compile(r'["\\$`]')}
 
 
-def answer(root: click.Command, shell: str) -> Iterator[str]:
+def completion_lines(root: click.Command, shell: str) -> Iterator[str]:
     """Yield the candidates for the line in `PKN_LINE`."""
     line = os.environ["PKN_LINE"]
-    _, *before, incomplete = _words_of(line)
-    candidates = ShellComplete(root, {}, "pkn", "_PKN_COMPLETE").get_completions(before, incomplete)
+    _, *previous_words, incomplete = _split_command_line(line)
+    candidates = ShellComplete(root, {}, "pkn", "_PKN_COMPLETE").get_completions(previous_words, incomplete)
     for candidate in candidates:
         value = candidate.value
         if shell == "bash":
-            value = _for_bash(candidate, line, incomplete)
+            value = _bash_replacement(candidate, line, incomplete)
         help_text = " ".join((candidate.help or "").split())
         yield f"{candidate.type}\t{value}\t{help_text}"
 
@@ -96,20 +96,20 @@ def escaped_for_bash(text: str, open_quote: str = "") -> str:
     """Escape a completion, which bash inserts as it is. Other shells do this themselves."""
     if open_quote == "'":
         return text.replace("'", r"'\''")
-    escaped = _SPECIAL[open_quote].sub(r"\\\g<0>", text)
+    escaped = _SPECIAL_CHARS_BY_QUOTE[open_quote].sub(r"\\\g<0>", text)
     # Double quotes do not stop the expansion of history.
     return escaped.replace("!", r'"\!"') if open_quote else escaped
 
 
-def _words_of(line: str) -> list[str]:
+def _split_command_line(line: str) -> list[str]:
     """Split a line. Its last word is the one at the cursor, and may be empty."""
-    return [word.removesuffix(_SENTINEL) for word in split_arg_string(line + _SENTINEL)]
+    return [word.removesuffix(_CURSOR_MARK) for word in split_arg_string(line + _CURSOR_MARK)]
 
 
-def _for_bash(candidate: CompletionItem, line: str, incomplete: str) -> str:
+def _bash_replacement(candidate: CompletionItem, line: str, incomplete: str) -> str:
     """bash replaces only what follows the last `=`, `:` or open quote of a word, and names that part."""
-    staying = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
+    unreplaced = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
     option = re.match(r"(?:--[^=]+=)?", incomplete)
     word = f"{option[0] if option else ''}{candidate.value}"
-    open_quote = next(filter(None, _QUOTES.findall(staying)), "")
-    return escaped_for_bash(word[len(_words_of(staying)[-1]) :], open_quote)
+    open_quote = next(filter(None, _QUOTES.findall(unreplaced)), "")
+    return escaped_for_bash(word[len(_split_command_line(unreplaced)[-1]) :], open_quote)

@@ -9,8 +9,10 @@ from pkn_cli.failures import Failure
 from pkn_protocol.control import sign_offs
 
 
-def note_shown(app: App, item: str, shown: tuple[str, ...], since: tuple[str, ...] = ()) -> None:
+def record_shown_text(
+    app: App, item: str, shown_versions: tuple[str, ...], since_versions: tuple[str, ...] = ()
+) -> None:
     """Tell the daemon which text the user has seen, since they sign no other."""
     # The text is printed already, and an older daemon has no such route.
     with suppress(Failure):
-        app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown, since))
+        app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown_versions, since_versions))

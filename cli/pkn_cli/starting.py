@@ -14,32 +14,32 @@ from typing import IO, Protocol
 from pkn_cli.client import JsonObject
 from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
-from pkn_cli.output.advised import shell_command, typed, unbroken
+from pkn_cli.output.command_hints import mark_unbreakable, shell_command, typed
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.service.calls import call
-from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file, installed
-from pkn_client.process import daemon_process
+from pkn_cli.service.calls import run_manager
+from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file, installed_service
+from pkn_client.process import find_daemon_pid
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
 from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME
 
 # Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
-START_SECONDS = 60.0
-STOP_SECONDS = 30.0
-_PAUSE_SECONDS = 0.02
+START_TIMEOUT_SECONDS = 60.0
+STOP_TIMEOUT_SECONDS = 30.0
+_POLL_SECONDS = 0.02
 # EX_TEMPFAIL of sysexits.h: another pknd serves this home, and may still be starting.
-HOME_IN_USE = 75
+EXIT_HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are wrong.
-WRONG_WORDS = 65
+EXIT_WRONG_WORDS = 65
 # Less than a pipe can buffer.
 _MAX_RECOVERY_WORDS_BYTES = 4096
-_ERROR_BYTES = 4096
-_PREFIX = "pknd: "
+_ERROR_TAIL_BYTES = 4096
+_MESSAGE_PREFIX = "pknd: "
 # Errors while the daemon starts: no socket, a socket that says busy, or one that closes again.
-_NOT_YET = frozenset({"not-running", "busy", "cut-off", "timed-out"})
+_NOT_READY_CODES = frozenset({"not-running", "busy", "cut-off", "timed-out"})
 
 
-class _Run(Protocol):
+class _DaemonRun(Protocol):
     """Run of the daemon that was started. `errors` has what it prints if it fails."""
 
     errors: IO[bytes]
@@ -51,31 +51,34 @@ class _Run(Protocol):
 
 
 def start_daemon(
-    app: App, options: Sequence[str], *, words: str = "", doing: str = "pknd is starting"
+    app: App, options: Sequence[str], *, recovery_words: str = "", status_text: str = "pknd is starting"
 ) -> tuple[JsonObject, bool]:
     """Start pknd detached from this terminal, and wait until it answers.
 
     Return its status, and whether this call started it: another process may have done so at the same moment.
-    `words` go to its standard input. Without options the service is started if it is installed: it could not
-    pass them on.
+    `recovery_words` go to its standard input. Without options the service is started if it is installed: it
+    could not pass them on.
 
     Raises:
         Failure: it ended (with its own message), or did not answer in time.
     """
-    with StatusLine(doing, enabled=not app.json) as line, _launched(app.home, options, words) as run:
-        for progress in _polls(app.home):
-            ended = run.poll()
-            if (status := _status(app)) is not None:
+    with (
+        StatusLine(status_text, enabled=not app.json) as status_line,
+        _launch(app.home, options, recovery_words) as run,
+    ):
+        for progress in _poll_upgrade_progress(app.home):
+            exit_status = run.poll()
+            if (status := _fetch_status(app)) is not None:
                 # The loser of two starts may still be loading when the winner answers.
-                return status, ended is None and run.pid in (None, status["pid"])
-            if ended is not None and ended != HOME_IN_USE:
-                raise _failed(run.errors, ended, str(app.home / "pknd.log"))
-            line.update(f"upgrading your home: {progress}" if progress else doing)
-        if ended == HOME_IN_USE:
-            raise _failed(run.errors, ended, str(app.home / "pknd.log"))
+                return status, exit_status is None and run.pid in (None, status["pid"])
+            if exit_status is not None and exit_status != EXIT_HOME_IN_USE:
+                raise _start_failure(run.errors, exit_status, str(app.home / "pknd.log"))
+            status_line.update(f"upgrading your home: {progress}" if progress else status_text)
+        if exit_status == EXIT_HOME_IN_USE:
+            raise _start_failure(run.errors, exit_status, str(app.home / "pknd.log"))
     raise Failure(
         "timed-out",
-        f"pknd is still starting after {START_SECONDS:.0f} s",
+        f"pknd is still starting after {START_TIMEOUT_SECONDS:.0f} s",
         f"wait, then check with: {typed('status')}; {app.home / 'pknd.log'} says more",
     )
 
@@ -83,12 +86,12 @@ def start_daemon(
 def restart_system_unit(app: App, unit: str) -> JsonObject:
     """Let systemd restart a server's daemon, and return its status. If systemd refuses, it keeps running."""
     try:
-        call("systemctl", "--no-ask-password", "restart", unit)
+        run_manager("systemctl", "--no-ask-password", "restart", unit)
     except Failure as failure:
         restart = shell_command("sudo systemctl restart {}", unit)
         raise Failure(failure.code, failure.message, f"type: {restart}") from None
-    for _ in _polls(app.home):
-        if (status := _status(app)) is not None:
+    for _ in _poll_upgrade_progress(app.home):
+        if (status := _fetch_status(app)) is not None:
             return status
     raise Failure(
         "start-failed", "systemd did not start pknd", f"see: {shell_command('journalctl -u {}', unit)}"
@@ -101,39 +104,39 @@ def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], 
     Raises:
         Failure: it ended, or the service manager started none.
     """
-    if _status(app) is not None:
+    if _fetch_status(app) is not None:
         return
-    log = str(app.home / "pknd.log")
+    log_path = str(app.home / "pknd.log")
     # The daemon that holds the home at first may be stopping, or about to fail.
-    for is_last in (False, True):
-        with _launched(app.home, options) as run:
-            deadline = time.monotonic() + START_SECONDS  # noqa: TID251
-            while (ended := run.poll()) is None:
+    for is_last_attempt in (False, True):
+        with _launch(app.home, options) as run:
+            deadline = time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
+            while (exit_status := run.poll()) is None:
                 if _await_daemon(app, on_upgrade):
                     return
                 if run.pid is None and run.poll() is None and time.monotonic() > deadline:  # noqa: TID251
-                    raise Failure("start-failed", "the system did not start pknd", f"see {log}")
-                time.sleep(_PAUSE_SECONDS)
+                    raise Failure("start-failed", "the system did not start pknd", f"see {log_path}")
+                time.sleep(_POLL_SECONDS)
             if _await_daemon(app, on_upgrade):
                 return
-            if is_last or ended != HOME_IN_USE:
-                raise _failed(run.errors, ended, log)
+            if is_last_attempt or exit_status != EXIT_HOME_IN_USE:
+                raise _start_failure(run.errors, exit_status, log_path)
 
 
 def _await_daemon(app: App, on_upgrade: Callable[[str], None]) -> bool:
     """Wait while a daemon holds the home without answering. Return whether one answers."""
-    while _status(app) is None:
-        if daemon_process(app.home) in (None, os.getpid()):
+    while _fetch_status(app) is None:
+        if find_daemon_pid(app.home) in (None, os.getpid()):
             return False
-        on_upgrade(_read_upgrade(app.home))
-        time.sleep(_PAUSE_SECONDS)
+        on_upgrade(_read_upgrade_progress(app.home))
+        time.sleep(_POLL_SECONDS)
     return True
 
 
-def is_new(home: Path) -> bool:
+def is_new_home(home: Path) -> bool:
     """Tell whether the home has no identity yet, and no settings with a name."""
-    made = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
-    if any((home / name).exists() for name in made):
+    identity_files = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
+    if any((home / name).exists() for name in identity_files):
         # If one of the keys is lost, the daemon says so.
         return False
     import tomllib
@@ -145,33 +148,37 @@ def is_new(home: Path) -> bool:
         return True
 
 
-def _status(app: App) -> JsonObject | None:
+def _fetch_status(app: App) -> JsonObject | None:
     try:
         return app.client.json(STATUS)
     except Failure as failure:
-        if failure.code not in _NOT_YET:
+        if failure.code not in _NOT_READY_CODES:
             raise
         return None
 
 
-def _launched(home: Path, options: Sequence[str], words: str = "") -> AbstractContextManager[_Run]:
-    service = None if options or words else installed(home)
-    return _by_service(home, service) if service else _directly(home, options, words)
+def _launch(
+    home: Path, options: Sequence[str], recovery_words: str = ""
+) -> AbstractContextManager[_DaemonRun]:
+    service = None if options or recovery_words else installed_service(home)
+    return _launch_by_service(home, service) if service else _launch_directly(home, options, recovery_words)
 
 
-def _polls(home: Path) -> Iterator[str]:
-    """Yield the progress of an upgrade after each pause, until it has not changed for `START_SECONDS`."""
-    progress, deadline = "", time.monotonic() + START_SECONDS  # noqa: TID251
+def _poll_upgrade_progress(home: Path) -> Iterator[str]:
+    """Yield the progress of an upgrade after each pause, until it has not changed for
+    `START_TIMEOUT_SECONDS`.
+    """
+    progress, deadline = "", time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         yield progress
-        time.sleep(_PAUSE_SECONDS)
-        if (latest := _read_upgrade(home)) != progress:
-            progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
+        time.sleep(_POLL_SECONDS)
+        if (latest := _read_upgrade_progress(home)) != progress:
+            progress, deadline = latest, time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
         elif time.monotonic() > deadline:  # noqa: TID251
             return
 
 
-def _read_upgrade(home: Path) -> str:
+def _read_upgrade_progress(home: Path) -> str:
     """Read the progress of an upgrade. It is empty if there is none."""
     try:
         return (home / UPGRADE_FILE).read_text("ascii", "replace")
@@ -179,7 +186,7 @@ def _read_upgrade(home: Path) -> str:
         return ""
 
 
-class _Process:
+class _ProcessRun:
     """Process that outlives this one."""
 
     def __init__(self, process: subprocess.Popen[bytes], errors: IO[bytes]) -> None:
@@ -192,74 +199,74 @@ class _Process:
 
 
 @contextmanager
-def _directly(home: Path, options: Sequence[str], words: str) -> Iterator[_Run]:
+def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) -> Iterator[_DaemonRun]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
-    with tempfile.TemporaryFile() as errors, _pipe_with(words) as given:
+    with tempfile.TemporaryFile() as errors, _open_words_pipe(recovery_words) as stdin:
         process = system.start_detached(
-            [*daemon_command(home), *_for_argparse(options)],
-            stdin=given,
+            [*daemon_command(home), *_join_hyphenated_name(options)],
+            stdin=stdin,
             stdout=subprocess.DEVNULL,
             stderr=errors,
         )
-        yield _Process(process, errors)
+        yield _ProcessRun(process, errors)
         # The daemon keeps running. Without this line Popen would warn about that.
         process.returncode = process.returncode or 0
 
 
-def _for_argparse(options: Sequence[str]) -> list[str]:
+def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
     """Join a name with a leading hyphen to its option, since pknd would take it for another option."""
-    words = list(options)
-    place = words.index("--name") if "--name" in words else None
-    if place is not None and words[place + 1].startswith("-"):
-        words[place : place + 2] = [f"--name={words[place + 1]}"]
-    return words
+    arguments = list(options)
+    index = arguments.index("--name") if "--name" in arguments else None
+    if index is not None and arguments[index + 1].startswith("-"):
+        arguments[index : index + 2] = [f"--name={arguments[index + 1]}"]
+    return arguments
 
 
-class _Service:
+class _ServiceRun:
     """Run by the service manager. The daemon prints one line if it fails, and nothing else."""
 
     def __init__(self, errors: IO[bytes]) -> None:
         self.errors = errors
         self.pid: int | None = None
-        self._before = errors.seek(0, os.SEEK_END)
+        self._initial_size = errors.seek(0, os.SEEK_END)
 
     def poll(self) -> int | None:
-        return 1 if self.errors.seek(0, os.SEEK_END) > self._before else None
+        return 1 if self.errors.seek(0, os.SEEK_END) > self._initial_size else None
 
 
 @contextmanager
-def _by_service(home: Path, service: ServiceManager) -> Iterator[_Run]:
+def _launch_by_service(home: Path, service: ServiceManager) -> Iterator[_DaemonRun]:
     with errors_file(home).open("ab+") as errors:
-        run = _Service(errors)
+        run = _ServiceRun(errors)
         service.start()
         yield run
 
 
 @contextmanager
-def _pipe_with(words: str) -> Iterator[int]:
+def _open_words_pipe(recovery_words: str) -> Iterator[int]:
     """Open a pipe that holds the words, which are then never in a file or an argument."""
     reader, writer = os.pipe()
     try:
         with os.fdopen(writer, "wb") as pipe:
-            pipe.write(words.encode("utf-8", "replace")[:_MAX_RECOVERY_WORDS_BYTES])
+            pipe.write(recovery_words.encode("utf-8", "replace")[:_MAX_RECOVERY_WORDS_BYTES])
         yield reader
     finally:
         os.close(reader)
 
 
-def _failed(errors: IO[bytes], status: int, log: str) -> Failure:
+def _start_failure(errors: IO[bytes], status: int, log_path: str) -> Failure:
     """Return the daemon's last message as a failure."""
     errors.seek(0, os.SEEK_END)
-    errors.seek(max(errors.tell() - _ERROR_BYTES, 0))
+    errors.seek(max(errors.tell() - _ERROR_TAIL_BYTES, 0))
     lines = errors.read().decode("utf-8", "replace").strip().splitlines()
     if not lines and status == 0:
         return Failure("start-failed", "another command stopped pknd while it started", "start it again")
     if not lines:
-        return Failure("start-failed", f"pknd ended with status {status} and no message", f"see {log}")
-    said = lines[-1].removeprefix(_PREFIX)
-    if status == WRONG_WORDS:
-        return Failure("wrong-words", said)
-    return Failure("start-failed", f"pknd did not start: {said}")
+        return Failure("start-failed", f"pknd ended with status {status} and no message", f"see {log_path}")
+    message = lines[-1].removeprefix(_MESSAGE_PREFIX)
+    if status == EXIT_WRONG_WORDS:
+        return Failure("wrong-words", message)
+    return Failure("start-failed", f"pknd did not start: {message}")
 
 
 def stop_daemon(app: App) -> Stopping | None:
@@ -276,12 +283,12 @@ def stop_daemon(app: App) -> Stopping | None:
         return None
     pid = stopping.pid
     with StatusLine("pknd is stopping", enabled=not app.json):
-        ended = wait_for_end(pid)
-    if not ended:
+        has_exited = wait_for_exit(pid)
+    if not has_exited:
         raise Failure(
             "timed-out",
-            f"pknd (process {pid}) is still running after {STOP_SECONDS:.0f} s",
-            f"end it with: {unbroken(system.kill_command(pid))}",
+            f"pknd (process {pid}) is still running after {STOP_TIMEOUT_SECONDS:.0f} s",
+            f"end it with: {mark_unbreakable(system.kill_command(pid))}",
         )
     return stopping
 
@@ -292,17 +299,17 @@ def _ask_to_stop(app: App) -> Stopping:
     while (app.home / TRACE_FILE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
         with suppress(Starting):
             return app.client.call(SHUT_DOWN)
-        time.sleep(_PAUSE_SECONDS)
+        time.sleep(_POLL_SECONDS)
     return app.client.call(SHUT_DOWN)
 
 
-def stop_patiently(app: App) -> None:
+def stop_daemon_when_ready(app: App) -> None:
     """Stop a daemon that may still be starting. An upgrade of its home gets the time that it needs.
 
     Raises:
         Failure: it hangs.
     """
-    for _ in _polls(app.home):
+    for _ in _poll_upgrade_progress(app.home):
         try:
             stop_daemon(app)
             return
@@ -312,11 +319,11 @@ def stop_patiently(app: App) -> None:
     raise Failure("timed-out", "pkn is busy, and did not stop", "try again later, or restart your computer")
 
 
-def wait_for_end(pid: int) -> bool:
-    """Wait until a process has ended. Return False if it still runs after `STOP_SECONDS`."""
-    deadline = time.monotonic() + STOP_SECONDS  # noqa: TID251
+def wait_for_exit(pid: int) -> bool:
+    """Wait until a process has ended. Return False if it still runs after `STOP_TIMEOUT_SECONDS`."""
+    deadline = time.monotonic() + STOP_TIMEOUT_SECONDS  # noqa: TID251
     while system.is_running(pid):
         if time.monotonic() > deadline:  # noqa: TID251
             return False
-        time.sleep(_PAUSE_SECONDS)
+        time.sleep(_POLL_SECONDS)
     return True

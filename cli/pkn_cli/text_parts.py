@@ -10,7 +10,7 @@ _MAX_PASSAGE_CHARS = 500
 """A search's passage is shorter. The time to find one grows with its length."""
 _MIN_RUN_CHARS = 12
 """A shorter run of words stands in many places by chance."""
-_LEAD_CHARS = 500
+_MAX_CHARS_BEFORE_PASSAGE = 500
 """A part begins at most so far before its passage."""
 
 
@@ -22,12 +22,14 @@ def start_of_passage(text: str, passage: str) -> int | None:
     passage = passage[:_MAX_PASSAGE_CHARS].strip("… ")
     position = text.find(passage)
     if position < 0:
-        wanted = [word.casefold() for word in _WORD.findall(passage)]
-        words = list(_WORD.finditer(text))
-        matcher = SequenceMatcher(None, wanted, [word[0].casefold() for word in words], autojunk=False)
+        passage_words = [word.casefold() for word in _WORD.findall(passage)]
+        text_words = list(_WORD.finditer(text))
+        matcher = SequenceMatcher(
+            None, passage_words, [word[0].casefold() for word in text_words], autojunk=False
+        )
         run = matcher.find_longest_match()
-        run_chars = sum(map(len, wanted[run.a : run.a + run.size]))
-        if not run.size or (run.size < len(wanted) and run_chars < _MIN_RUN_CHARS):
+        run_chars = sum(map(len, passage_words[run.a : run.a + run.size]))
+        if not run.size or (run.size < len(passage_words) and run_chars < _MIN_RUN_CHARS):
             return None
-        position = words[max(run.b - run.a, 0)].start()
-    return max(text.rfind("\n", 0, position) + 1, position - _LEAD_CHARS)
+        position = text_words[max(run.b - run.a, 0)].start()
+    return max(text.rfind("\n", 0, position) + 1, position - _MAX_CHARS_BEFORE_PASSAGE)

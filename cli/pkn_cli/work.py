@@ -14,14 +14,14 @@ from pkn_cli.output.progress import StatusLine
 from pkn_protocol.control.routes import Request
 from pkn_protocol.control.work import Work
 
-_GO_ON = "run the same command again to continue"
+_RESUME_HINT = "run the same command again to continue"
 
 
 @contextmanager
-def interruptible(done: Callable[[], str], hint: str = _GO_ON) -> Iterator[None]:
+def interruptible(describe_progress: Callable[[], str], hint: str = _RESUME_HINT) -> Iterator[None]:
     """Turn Ctrl-C into a message that says what is done already.
 
-    `done` returns words such as "12 of 40 retracted".
+    `describe_progress` returns words such as "12 of 40 retracted".
 
     Raises:
         Interrupted: the user pressed Ctrl-C.
@@ -29,16 +29,16 @@ def interruptible(done: Callable[[], str], hint: str = _GO_ON) -> Iterator[None]
     try:
         yield
     except KeyboardInterrupt:
-        raise Interrupted(done(), hint) from None
+        raise Interrupted(describe_progress(), hint) from None
 
 
-def run_work(
+def run_with_progress(
     app: App,
     route: Work[Request, Any],
     request: Request,
-    what: str,
+    activity: str,
     *,
-    hint: str = _GO_ON,
+    hint: str = _RESUME_HINT,
     in_bytes: bool = False,
 ) -> JsonObject:
     """Start work and return its summary; a status line shows the progress.
@@ -51,18 +51,22 @@ def run_work(
     """
     done, total = 0, None
 
-    def so_far() -> str:
+    def describe_progress() -> str:
         # An import without a total is still reading files.
-        return f"{what}, {done:,} of {total:,} done" if total else f"{what}, {done:,} read, nothing written"
+        return (
+            f"{activity}, {done:,} of {total:,} done"
+            if total
+            else f"{activity}, {done:,} read, nothing written"
+        )
 
-    with interruptible(so_far, hint), StatusLine(what, enabled=not app.json) as line:
+    with interruptible(describe_progress, hint), StatusLine(activity, enabled=not app.json) as status_line:
         for event in app.client.lines(route, request):
             if event.get("event") == "summary":
                 break
             progress = event.get("progress") or {}
             done, total = int(progress.get("done") or 0), progress.get("total")
             if in_bytes and total:
-                line.amount(done, total, f"{size(done)} of {size(total)}")
+                status_line.show_amount(done, total, f"{size(done)} of {size(total)}")
             else:
-                line.step(done, total, str(progress.get("what") or what))
+                status_line.show_count(done, total, str(progress.get("what") or activity))
     return dict(event["summary"])

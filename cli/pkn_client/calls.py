@@ -16,7 +16,7 @@ from pkn_protocol.control.routes import Event, Request, Result, Route, Stream, p
 from pkn_protocol.control.stream import STREAM_KEY
 
 # For routes that read whole folders or large files. The guard notices a hung daemon much sooner.
-_SLOW_SECONDS = 3600.0
+_SLOW_TIMEOUT_SECONDS = 3600.0
 
 
 class Caller(Transport):
@@ -24,17 +24,18 @@ class Caller(Transport):
 
     def call(self, route: Route[Request, Result], request: Request | None = None) -> Result:
         """Return the reply of a route; for a long work or a query, its last line."""
-        with self._errors():
+        with self._convert_errors():
             return read(route.reply, self.json(route, request))
 
     def json(self, route: Route[Request, Any], request: Request | None = None) -> JsonObject:
         """Return the reply as it was received, with the keys that a newer daemon has added."""
-        with self._errors():
+        with self._convert_errors():
             if route.reply is bytes:
                 raise TypeError(f"{route} sends bytes; use open()")
             if not isinstance(route, Stream):
                 return self.ask(
-                    *_encoded(route, request), seconds=_SLOW_SECONDS if route.slow else ANSWER_SECONDS
+                    *_encode_request(route, request),
+                    seconds=_SLOW_TIMEOUT_SECONDS if route.slow else ANSWER_SECONDS,
                 )
             if route.last is None:
                 raise TypeError(f"{route} has no last line; use events()")
@@ -51,7 +52,7 @@ class Caller(Transport):
 
         `ready` is called before the first line. The stream misses nothing that happens from then on.
         """
-        with self._errors(), closing(self.lines(route, request, ready=ready)) as lines:
+        with self._convert_errors(), closing(self.lines(route, request, ready=ready)) as lines:
             for line in lines:
                 if not route.events:
                     yield read(route.reply, line)
@@ -69,10 +70,10 @@ class Caller(Transport):
         """Yield the lines of a stream as they were received. `ready`: as in `events`."""
         if not hasattr(route, "events"):
             raise TypeError(f"{route} is no stream; use call()")
-        seconds = _SLOW_SECONDS if route.slow else STREAM_SECONDS if route.last else None
-        with self._errors():
+        seconds = _SLOW_TIMEOUT_SECONDS if route.slow else STREAM_SECONDS if route.last else None
+        with self._convert_errors():
             line: JsonObject = {}
-            for line in self.stream(*_encoded(route, request), seconds=seconds, ready=ready):
+            for line in self.stream(*_encode_request(route, request), seconds=seconds, ready=ready):
                 yield line
             if route.last and line.get("event") != route.last:
                 raise Error(
@@ -83,8 +84,8 @@ class Caller(Transport):
         self, route: Route[Request, bytes], request: Request | None = None
     ) -> AbstractContextManager[Content]:
         """Open a content, to be read in pieces."""
-        with self._errors():
-            return self.content(*_encoded(route, request)[1:3])
+        with self._convert_errors():
+            return self.content(*_encode_request(route, request)[1:3])
 
 
 def read(shape: type[Result], reply: object) -> Result:
@@ -96,29 +97,29 @@ def read(shape: type[Result], reply: object) -> Result:
         raise Error("bad-answer", f"pknd sent an answer of the wrong form: {error}", hint) from error
 
 
-def quoted(reference: str) -> str:
+def quote_reference(reference: str) -> str:
     """Percent-encode a part of a path, or raise Error if it is empty."""
     if not reference.strip():
         raise Error("usage", "the reference is empty", "name an item or a person")
     return quote(reference.encode("utf-8", "surrogateescape"), safe="")
 
 
-def _encoded(route: Route[Any, Any], request: Any) -> tuple[str, str, Parameters, JsonObject | None]:
+def _encode_request(route: Route[Any, Any], request: Any) -> tuple[str, str, Parameters, JsonObject | None]:
     """Leave out all defaults, because an older daemon refuses keys that it does not know."""
     if len(route.references) != len(route.names):
         raise TypeError(f"{route} needs .of({', '.join(route.names)})")
     if request is not None and type(request) is not route.request:
         raise TypeError(f"{route} takes no {type(request).__name__}")
-    path = route.path.format_map(dict(zip(route.names, map(quoted, route.references), strict=True)))
-    in_url: Any
-    body, in_url = (request, route.given_parameters) if route.body else (None, request)
+    path = route.path.format_map(dict(zip(route.names, map(quote_reference, route.references), strict=True)))
+    url_parameters: Any
+    body, url_parameters = (request, route.given_parameters) if route.body else (None, request)
     parameters = [(route.switch, "1")] if route.switch else []
-    for one in fields(in_url) if in_url else ():
-        if (value := getattr(in_url, one.name)) != one.default:
+    for field in fields(url_parameters) if url_parameters else ():
+        if (value := getattr(url_parameters, field.name)) != field.default:
             entries = (
                 value
                 if isinstance(value, tuple | list)
                 else [int(value) if isinstance(value, bool) else value]
             )
-            parameters += [(parameter_name(one), str(entry)) for entry in entries]
+            parameters += [(parameter_name(field), str(entry)) for entry in entries]
     return route.method, path, parameters, body and to_json(body, defaults=False)

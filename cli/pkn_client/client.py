@@ -103,7 +103,7 @@ class Client(Caller):
 
     def to_read(self) -> tuple[ReadRequest, ...]:
         """List the requests that wait for the user's signature."""
-        return tuple(one for one in self.call(TO_READ).requests if one.waits)
+        return tuple(request for request in self.call(TO_READ).requests if request.waits)
 
     def sign(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
         """Sign "I have read this". `shown` is that of the `ItemDetail` that was read."""
@@ -186,8 +186,8 @@ class Client(Caller):
         `mark_seen`: lines stop being news, also for the user, once the loop has handled their whole batch.
         `ready`: as in `events`.
         """
-        wanted = NewsFilter(MAX_LINES, bundle=False, circle=circle)
-        for batch in self.events(FOLLOW_NEWS, wanted, ready=ready):
+        news_filter = NewsFilter(MAX_LINES, bundle=False, circle=circle)
+        for batch in self.events(FOLLOW_NEWS, news_filter, ready=ready):
             yield from batch.lines
             if mark_seen and batch.lines:
                 self.call(MARK_SEEN, SeenRequest(batch.upto, circle))

@@ -7,16 +7,16 @@ from pathlib import Path
 from pkn_system import system
 
 # pknd's lock on the home, which holds its process id.
-_LOCK = "lock"
+_LOCK_FILE_NAME = "lock"
 
 
-def daemon_process(home: Path) -> int | None:
+def find_daemon_pid(home: Path) -> int | None:
     """Return the id of the daemon's process; None if there is none.
 
     This does not try the lock: a daemon that starts at that moment would find the home in use.
     """
     try:
-        pid = int((home / _LOCK).read_bytes()[:20])
+        pid = int((home / _LOCK_FILE_NAME).read_bytes()[:20])
     except (OSError, ValueError):
         return None
     if not system.is_running(pid):

@@ -7,7 +7,7 @@ from typing import Any
 
 from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, number
 
-_HEAD_BYTES = 64 * 1024
+_MAX_HEAD_BYTES = 64 * 1024
 
 
 class Reply(ReplyHead):
@@ -19,7 +19,7 @@ class Reply(ReplyHead):
     def __init__(self, connection: io.BufferedReader) -> None:
         head = b""
         while not head.endswith(HEAD_END):
-            if not (line := connection.readline(_HEAD_BYTES - len(head))):
+            if not (line := connection.readline(_MAX_HEAD_BYTES - len(head))):
                 raise BadReply("the head has no end")
             head += line
         super().__init__(head.removesuffix(HEAD_END))
@@ -31,25 +31,25 @@ class _Body(io.RawIOBase):
 
     def __init__(self, connection: io.BufferedReader, length: int | None) -> None:
         self._connection = connection
-        self._left = length or 0
-        self._more_chunks = length is None
+        self._remaining = length or 0
+        self._has_more_chunks = length is None
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        if not self._left and self._more_chunks:
+        if not self._remaining and self._has_more_chunks:
             # An empty line ends the chunk before. A daemon that stops may leave out the last, empty chunk.
-            self._left = number(self._line() or self._line() or "0", 16)
-            self._more_chunks = self._left > 0
-        if not self._left:
+            self._remaining = number(self._read_line() or self._read_line() or "0", 16)
+            self._has_more_chunks = self._remaining > 0
+        if not self._remaining:
             return 0
-        piece = self._connection.read1(min(len(buffer), self._left))
+        piece = self._connection.read1(min(len(buffer), self._remaining))
         if not piece:
             raise BadReply("the body ends early")
         buffer[: len(piece)] = piece
-        self._left -= len(piece)
+        self._remaining -= len(piece)
         return len(piece)
 
-    def _line(self) -> str:
-        return self._connection.readline(_HEAD_BYTES).decode("latin-1").strip()
+    def _read_line(self) -> str:
+        return self._connection.readline(_MAX_HEAD_BYTES).decode("latin-1").strip()

@@ -12,9 +12,9 @@ from typing import Any
 from urllib.parse import quote, unquote, urlencode
 
 from pkn_client.errors import Error, NotRunning, Starting, Suggestion
-from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pkn_client.reply import Reply
+from pkn_client.watchdog import PROBE_SECONDS, UNRESPONSIVE_SECONDS, Watchdog
 from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
@@ -28,9 +28,9 @@ Parameters = Sequence[tuple[str, str]]
 ANSWER_SECONDS = 60.0
 # Between two lines of a stream or two pieces of a content: a large file is hashed, or a peer is slow.
 STREAM_SECONDS = 600.0
-_CONNECT_SECONDS = 5.0
+_CONNECT_TIMEOUT_SECONDS = 5.0
 # A reply may carry a text of 16 MiB, and JSON may make six characters of one.
-_REPLY_BYTES = 128 * 1024 * 1024
+_MAX_REPLY_BYTES = 128 * 1024 * 1024
 _PIECE_BYTES = 256 * 1024
 
 
@@ -42,14 +42,14 @@ class Content:
     def __init__(
         self,
         response: Reply,
-        guard: Guard,
+        guard: Watchdog,
         why_not: Callable[[int], Error | None],
         errors: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
-        self._errors = errors
+        self._convert_errors = errors
         self._response = response
-        self._guard = guard
-        self._why_not = why_not
+        self._watchdog = guard
+        self._explain_cut_off = why_not
         if response.length is None:
             raise Error("bad-answer", "pknd did not say how large the content is")
         self.size = response.length
@@ -61,33 +61,33 @@ class Content:
         Raises:
             Error: the transfer broke off.
         """
-        with self._errors():
-            yield from self._pieces()
+        with self._convert_errors():
+            yield from self._read_pieces()
 
-    def _pieces(self) -> Iterator[bytes]:
-        came = 0
-        while piece := self._piece():
-            came += len(piece)
+    def _read_pieces(self) -> Iterator[bytes]:
+        received = 0
+        while piece := self._read_piece():
+            received += len(piece)
             yield piece
-        if came == self.size:
+        if received == self.size:
             return
-        if self._guard.gave_up:
-            raise self._guard.failure()
-        problem = f"the transfer broke off after {came} of {self.size} bytes"
-        if (reason := self._why_not(came)) is not None:
+        if self._watchdog.gave_up:
+            raise self._watchdog.make_error()
+        problem = f"the transfer broke off after {received} of {self.size} bytes"
+        if (reason := self._explain_cut_off(received)) is not None:
             raise Error("broken-off", f"{problem}: {reason.message}", reason.hint)
         raise Error("broken-off", problem, "run the same command again to continue")
 
-    def _piece(self) -> bytes:
+    def _read_piece(self) -> bytes:
         """Return the next bytes; none at the end, or after the transfer broke off."""
         try:
             return self._response.body.read1(_PIECE_BYTES)
         except TimeoutError as error:
-            raise _too_slow(STREAM_SECONDS) from error
+            raise _timeout_error(STREAM_SECONDS) from error
         except (BadReply, ConnectionError):
             return b""
         finally:
-            self._guard.progressed()
+            self._watchdog.record_progress()
 
 
 class Transport:
@@ -104,7 +104,7 @@ class Transport:
         """`warn` gets problems that the daemon reports with any reply. Advice names `program`."""
         self._headers = {PROGRAM_HEADER: quote(program, errors="replace"), VERBS_HEADER: "1"}
         self._home = home
-        self._socket = system.control_path(home)
+        self._socket_path = system.control_path(home)
         self._start_hint = start_hint
         self._warn = warn
 
@@ -122,11 +122,11 @@ class Transport:
     ) -> JsonObject:
         """Send one request, and return its JSON object."""
         with (
-            self._errors(),
-            self._opened(method, path, parameters, body, seconds) as (response, guard),
-            _explained(seconds, guard),
+            self._convert_errors(),
+            self._open_reply(method, path, parameters, body, seconds) as (response, watchdog),
+            _explain_socket_errors(seconds, watchdog),
         ):
-            return _parsed(_read(response))
+            return _parse_json_object(_read_body(response))
 
     def stream(
         self,
@@ -142,99 +142,108 @@ class Transport:
 
         Closing the iterator closes the connection, which ends the daemon's work.
         """
-        with self._errors(), self._opened(method, path, parameters, body, seconds) as (response, guard):
+        with (
+            self._convert_errors(),
+            self._open_reply(method, path, parameters, body, seconds) as (response, watchdog),
+        ):
             if seconds is None:
                 # This stream may be silent for days.
-                guard.close()
+                watchdog.close()
             if ready is not None:
                 # The daemon begins its reply only once it collects what the stream is to bring.
                 ready()
             while True:
-                with _explained(seconds, guard):
-                    line = response.body.readline(_REPLY_BYTES)
-                    if guard.gave_up:
-                        raise guard.failure()
-                guard.progressed()
+                with _explain_socket_errors(seconds, watchdog):
+                    line = response.body.readline(_MAX_REPLY_BYTES)
+                    if watchdog.gave_up:
+                        raise watchdog.make_error()
+                watchdog.record_progress()
                 if not line:
                     return
-                event = _parsed(line)
+                event = _parse_json_object(line)
                 if event.get("event") == "error":
-                    raise error_of(event.get("error"))
+                    raise parse_error(event.get("error"))
                 yield event
 
     @contextmanager
     def content(self, path: str, parameters: Parameters = ()) -> Iterator[Content]:
         """Open an item's content, to be read in pieces."""
 
-        def why_not(came: int) -> Error | None:
+        def explain_cut_off(received: int) -> Error | None:
             # A reply that has begun cannot carry an error. A request for the rest gets it instead.
-            rest = {"Range": f"bytes={came}-"}
+            range_header = {"Range": f"bytes={received}-"}
             try:
-                with self._opened("GET", path, parameters, None, STREAM_SECONDS, rest):
+                with self._open_reply("GET", path, parameters, None, STREAM_SECONDS, range_header):
                     return None
             except NotRunning:
                 return None
             except Error as reason:
                 return reason
 
-        with self._errors(), self._opened("GET", path, parameters, None, STREAM_SECONDS) as (response, guard):
-            yield Content(response, guard, why_not, self._errors)
+        with (
+            self._convert_errors(),
+            self._open_reply("GET", path, parameters, None, STREAM_SECONDS) as (response, watchdog),
+        ):
+            yield Content(response, watchdog, explain_cut_off, self._convert_errors)
 
     @contextmanager
-    def _opened(
+    def _open_reply(
         self,
         method: str,
         path: str,
         parameters: Parameters,
         body: JsonObject | None,
-        seconds: float | None,
+        timeout_s: float | None,
         headers: Mapping[str, str] | None = None,
-    ) -> Iterator[tuple[Reply, Guard]]:
+    ) -> Iterator[tuple[Reply, Watchdog]]:
         """Open the reply to a request, its body unread. Exceptions of the reader pass through unchanged."""
         target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
         data = b"" if body is None else json.dumps(body).encode("ascii")
         headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
-        connection = self._connection(seconds)
-        guard = Guard(
-            lambda: self._answers(connection), connection.give_up, self._not_answering, self._tell_stalled
+        connection = self._new_connection(timeout_s)
+        watchdog = Watchdog(
+            lambda: self._probe_daemon(connection),
+            connection.give_up,
+            self._unresponsive_error,
+            self._on_stalled,
         )
         try:
-            with _explained(seconds, guard):
+            with _explain_socket_errors(timeout_s, watchdog):
                 try:
                     self._connect(connection.connect)
                 except (TimeoutError, BlockingIOError) as error:
                     # The daemon accepts no connections, and the queue of the socket is full.
-                    raise self._not_answering() from error
-                guard.start()
+                    raise self._unresponsive_error() from error
+                watchdog.start()
                 response = connection.exchange(method, target, self._headers | headers, data)
-                refused = _refused(response) if response.status >= HTTPStatus.BAD_REQUEST else None
-            if refused is None or refused.code != ErrorCode.STORE_DAMAGED:
+                refusal = _read_error(response) if response.status >= HTTPStatus.BAD_REQUEST else None
+            if refusal is None or refusal.code != ErrorCode.STORE_DAMAGED:
                 for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():
                     self._warn(unquote(problem))
-            if refused is not None:
-                raise refused
-            yield response, guard
+            if refusal is not None:
+                raise refusal
+            yield response, watchdog
         finally:
-            guard.close()
+            watchdog.close()
             connection.close()
 
     def _connect(self, connect: Callable[[], None]) -> None:
         """Make one connection, so that a subclass can wait for a daemon."""
         connect()
 
-    def _errors(self) -> AbstractContextManager[None]:
+    def _convert_errors(self) -> AbstractContextManager[None]:
         """Surround each call, so that a subclass can convert its errors."""
         return nullcontext()
 
-    def _tell_stalled(self, error: Error) -> None:
+    def _on_stalled(self, error: Error) -> None:
         self._warn(error.message)
 
-    def _connection(self, seconds: float | None) -> _Connection:
-        return _Connection(self._home, self._socket, self._start_hint, seconds)
+    def _new_connection(self, timeout_s: float | None) -> _Connection:
+        return _Connection(self._home, self._socket_path, self._start_hint, timeout_s)
 
-    def _answers(self, waiting: _Connection) -> bool:
+    def _probe_daemon(self, waiting_connection: _Connection) -> bool:
         """Tell whether the daemon answers any request. An error reply counts too."""
-        connection = self._connection(PROBE_SECONDS)
+        connection = self._new_connection(PROBE_SECONDS)
         try:
             connection.connect()
             connection.exchange("GET", "/v1/", {}, b"").body.read()
@@ -243,53 +252,53 @@ class Transport:
         except (BadReply, OSError, Error) as error:
             # The daemon is ending. Under Wine the connections of a killed one may stay open.
             if isinstance(error, NotRunning) and not isinstance(error, Starting):
-                waiting.give_up()
+                waiting_connection.give_up()
             return True
         finally:
             connection.close()
         return True
 
-    def _not_answering(self) -> Error:
-        pid = daemon_process(self._home)
-        end = "end it" if pid is None else f"end it with: {system.kill_command(pid, force=True)}"
+    def _unresponsive_error(self) -> Error:
+        pid = find_daemon_pid(self._home)
+        kill_advice = "end it" if pid is None else f"end it with: {system.kill_command(pid, force=True)}"
         return Error(
             "timed-out",
-            f"pknd has not answered for {PATIENCE_SECONDS:.0f} s",
-            f"try again in a moment; if that does not help, {end}; then {self._start_hint}",
+            f"pknd has not answered for {UNRESPONSIVE_SECONDS:.0f} s",
+            f"try again in a moment; if that does not help, {kill_advice}; then {self._start_hint}",
         )
 
 
 @contextmanager
-def _explained(seconds: float | None, guard: Guard) -> Iterator[None]:
+def _explain_socket_errors(timeout_s: float | None, watchdog: Watchdog) -> Iterator[None]:
     """Turn errors of the connection into a failure that says what happened to the daemon."""
     try:
         yield
     except TimeoutError as error:
-        raise _too_slow(seconds) from error
+        raise _timeout_error(timeout_s) from error
     except (BadReply, ConnectionError) as error:
-        if guard.gave_up:
-            raise guard.failure() from error
+        if watchdog.gave_up:
+            raise watchdog.make_error() from error
         raise Error("cut-off", "pknd ended before it answered", "pkn log and pkn status say more") from error
 
 
 class _Connection:
     """HTTP connection over the control socket, after the safety checks of the control API."""
 
-    def __init__(self, home: Path, path: Path, start_hint: str, seconds: float | None) -> None:
-        self._open = ExitStack()
+    def __init__(self, home: Path, path: Path, start_hint: str, timeout_s: float | None) -> None:
+        self._exit_stack = ExitStack()
         self._home = home
         self._path = path
         self._start_hint = start_hint
-        self._seconds = seconds
+        self._timeout_s = timeout_s
 
     def connect(self) -> None:
         try:
-            self._socket, self._credentials = system.connect_to_control(self._path, _CONNECT_SECONDS)
-            self._open.enter_context(self._socket)
-            self._incoming = self._open.enter_context(self._socket.makefile("rb"))
-            self._socket.settimeout(self._seconds)
+            self._socket, self._credentials = system.connect_to_control(self._path, _CONNECT_TIMEOUT_SECONDS)
+            self._exit_stack.enter_context(self._socket)
+            self._reader = self._exit_stack.enter_context(self._socket.makefile("rb"))
+            self._socket.settimeout(self._timeout_s)
         except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError) as error:
-            if daemon_process(self._home) is not None:
+            if find_daemon_pid(self._home) is not None:
                 raise Starting() from error
             if shows_unexpected_end(self._home / TRACE_FILE_NAME):
                 raise NotRunning(self._start_hint, "pknd is not running: it ended unexpectedly") from error
@@ -310,10 +319,10 @@ class _Connection:
         # The daemon may refuse a request before it has read all of it. Its reply says why.
         with suppress(ConnectionError):
             self._socket.sendall(head + body)
-        return Reply(self._incoming)
+        return Reply(self._reader)
 
     def close(self) -> None:
-        self._open.close()
+        self._exit_stack.close()
 
     def give_up(self) -> None:
         """End the wait for a reply. Any thread may call this."""
@@ -321,13 +330,13 @@ class _Connection:
             self._socket.shutdown(socket.SHUT_RDWR)
 
 
-def _read(response: Reply) -> bytes:
-    if response.length is None or response.length > _REPLY_BYTES:
-        raise Error("bad-answer", f"pknd sent an answer larger than {_REPLY_BYTES} bytes")
+def _read_body(response: Reply) -> bytes:
+    if response.length is None or response.length > _MAX_REPLY_BYTES:
+        raise Error("bad-answer", f"pknd sent an answer larger than {_MAX_REPLY_BYTES} bytes")
     return response.body.read()
 
 
-def _parsed(data: bytes) -> JsonObject:
+def _parse_json_object(data: bytes) -> JsonObject:
     try:
         value = json.loads(data)
     except ValueError as error:
@@ -341,14 +350,14 @@ def _parsed(data: bytes) -> JsonObject:
     return value
 
 
-def _refused(response: Reply) -> Error:
+def _read_error(response: Reply) -> Error:
     try:
-        return error_of(_parsed(_read(response)).get("error"))
+        return parse_error(_parse_json_object(_read_body(response)).get("error"))
     except Error:
         return Error("bad-answer", f"pknd answered with HTTP status {response.status}")
 
 
-def error_of(error: object) -> Error:
+def parse_error(error: object) -> Error:
     """Turn the daemon's error body into an exception."""
     if not isinstance(error, dict):
         return Error("bad-answer", "pknd reported an error in an unknown form")
@@ -366,7 +375,7 @@ def error_of(error: object) -> Error:
     )
 
 
-def _too_slow(seconds: float | None) -> Error:
+def _timeout_error(timeout_s: float | None) -> Error:
     # A stream without a limit still has one for connecting.
-    seconds = _CONNECT_SECONDS if seconds is None else seconds
-    return Error("timed-out", f"pknd did not answer within {seconds:.0f} s", "pkn log may say why")
+    timeout_s = _CONNECT_TIMEOUT_SECONDS if timeout_s is None else timeout_s
+    return Error("timed-out", f"pknd did not answer within {timeout_s:.0f} s", "pkn log may say why")

@@ -67,7 +67,7 @@ def test_while_a_daemon_starts_nothing_is_changed(run: Run, home: Path) -> None:
 
 def test_a_machine_that_is_too_slow_is_told_of(run: Run, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     home.chmod(0o700)
-    monkeypatch.setattr(offline, "_SECONDS", 0.001)
+    monkeypatch.setattr(offline, "_SETTINGS_TIMEOUT_SECONDS", 0.001)
     refused = run("config", "get", "mdns")
     assert (refused.exit_code, refused.stdout) == (1, "")
     assert refused.stderr.startswith("pkn: the settings could not be read within")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.diagnosis.daemon import network
+from pkn_cli.diagnosis.daemon import check_network
 from pkn_cli.service.systemd import Systemd
 from pkn_protocol.control.people import Announcement, Found, Peers
 from pkn_protocol.control.status import OpenDefault
@@ -123,10 +123,10 @@ def test_a_firewall_gets_advice_until_somebody_has_come_in(tmp_path: Path, file:
     (tmp_path / file).parent.mkdir(parents=True)
     (tmp_path / file).write_text(text)
     called = Peers((replace(PEER, found=Found.MDNS),), PEERS.listen, Announcement.SEEN)
-    [advice] = [finding for finding in network(called, root=tmp_path) if finding.hint]
-    assert advice.check == "firewall" and "7867/tcp" in advice.hint and not advice.next
+    [advice] = [finding for finding in check_network(called, root=tmp_path) if finding.hint]
+    assert advice.check == "firewall" and "7867/tcp" in advice.hint and not advice.next_step
     came_in = Peers((replace(PEER, found=Found.INBOUND),), PEERS.listen, Announcement.SEEN)
-    assert not any(finding.hint for finding in network(came_in, root=tmp_path))
+    assert not any(finding.hint for finding in check_network(came_in, root=tmp_path))
 
 
 def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: Run) -> None:

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pkn_cli.demo.prompt import words_of
-from pkn_cli.flags import flags_among
+from pkn_cli.demo.prompt import split_line
+from pkn_cli.flags import find_flags
 from pkn_cli.root import pkn
 
 
@@ -19,9 +19,9 @@ from pkn_cli.root import pkn
     ],
 )
 def test_a_value_of_an_option_is_no_flag(line, places):
-    assert list(flags_among(pkn, line.split())) == places
+    assert list(find_flags(pkn, line.split())) == places
 
 
 def test_the_prompt_of_the_demo_keeps_the_backslashes_of_a_path_on_windows():
-    assert words_of(r'C:\a.md "D:\b c\" #d', separator="\\") == [r"C:\a.md", "D:\\b c\\", "#d"]
-    assert words_of(r"a\ b.md 'c d'", separator="/") == ["a b.md", "c d"]
+    assert split_line(r'C:\a.md "D:\b c\" #d', separator="\\") == [r"C:\a.md", "D:\\b c\\", "#d"]
+    assert split_line(r"a\ b.md 'c d'", separator="/") == ["a b.md", "c d"]

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 import pytest
 
-from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, HABITS, resolve
+from pkn_cli.catalogue import ALIASES, COMMAND_HINTS, COMMANDS, HABITUAL_NAMES, resolve_command_name
 from pkn_cli.command import PknCommand
 from pkn_cli.context import App
 from pkn_cli.root import pkn
@@ -137,12 +137,12 @@ def test_without_a_command_the_help_is_shown(run: Run) -> None:
     assert run().stdout == run("--help").stdout
 
 
-@pytest.mark.parametrize("name", [*ALIASES, *HABITS])
+@pytest.mark.parametrize("name", [*ALIASES, *HABITUAL_NAMES])
 def test_other_names_lead_to_the_command(name: str, run: Run) -> None:
     result = run(name, "--help")
     assert result.exit_code == 0
-    assert result.stdout.startswith(f"Usage: pkn {resolve(name)} ")
-    assert ("is called" in result.stderr) == (name in HABITS)
+    assert result.stdout.startswith(f"Usage: pkn {resolve_command_name(name)} ")
+    assert ("is called" in result.stderr) == (name in HABITUAL_NAMES)
 
 
 def test_a_habit_gives_no_hint_under_json(run: Run) -> None:
@@ -162,10 +162,10 @@ def test_a_likeness_suggests_nothing_that_deletes_or_shares(line: str, run: Run)
     assert result.exit_code == 2 and "did you mean" not in result.stderr.lower()
 
 
-@pytest.mark.parametrize("word", ACTS)
+@pytest.mark.parametrize("word", COMMAND_HINTS)
 def test_the_name_of_an_act_leads_to_its_command(word: str, run: Run) -> None:
     said = run(word).stderr
-    assert ACTS[word] in said and set(re.findall(r"pkn (\w+)", said)) <= set(COMMANDS)
+    assert COMMAND_HINTS[word] in said and set(re.findall(r"pkn (\w+)", said)) <= set(COMMANDS)
 
 
 def test_restoring_a_title_names_the_trash(run: Run) -> None:

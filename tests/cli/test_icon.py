@@ -142,7 +142,7 @@ def test_an_update_keeps_the_options_that_no_later_setting_has_replaced(account,
 
 
 def test_an_update_gives_up_on_a_daemon_that_hangs(account, monkeypatch):
-    monkeypatch.setattr(starting, "START_SECONDS", 0)
+    monkeypatch.setattr(starting, "START_TIMEOUT_SECONDS", 0)
     hold = [sys.executable, "-c", _HOLD_HOME, account.home]
     with subprocess.Popen(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout and holder.stdout.readline()
@@ -184,5 +184,5 @@ def test_the_tab_shows_an_upgrade_and_goes_on_signed_in(account, click, chromium
 
 @pytest.mark.slow
 def test_a_living_daemon_has_no_deadline(account, monkeypatch):
-    monkeypatch.setattr(starting, "START_SECONDS", 0)
+    monkeypatch.setattr(starting, "START_TIMEOUT_SECONDS", 0)
     starting.ensure_daemon(App(str(account.home)), ["--name", "Anna"], print)

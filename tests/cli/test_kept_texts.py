@@ -20,7 +20,7 @@ def editor(run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     script.write_text(f'#!/bin/sh\necho "{WRITTEN}" > "$1"\n')
     script.chmod(0o700)
     monkeypatch.setenv("EDITOR", str(script))
-    monkeypatch.setattr("pkn_cli.writing.is_terminal", lambda stream: True)
+    monkeypatch.setattr("pkn_cli.text_input.is_terminal", lambda stream: True)
 
 
 @pytest.mark.parametrize("command", [["publish"], ["ask"], ["comment", "x"], ["answer", "x"]])

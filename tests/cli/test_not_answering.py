@@ -32,7 +32,7 @@ def silent(home: Path) -> Iterator[Path]:
 @pytest.fixture
 def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
     """Probe the daemon early."""
-    monkeypatch.setattr("pkn_client.guard._QUIET_SECONDS", 0.05)
+    monkeypatch.setattr("pkn_client.watchdog._QUIET_SECONDS", 0.05)
 
 
 @pytest.mark.usefixtures("hurried")
@@ -65,7 +65,7 @@ def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run:
 
 
 def test_a_daemon_that_starts_is_told_as_that(home: Path, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pkn_cli.awaiting_start.WAIT_SECONDS", 0.1)
+    monkeypatch.setattr("pkn_cli.awaiting_start.MAX_WAIT_SECONDS", 0.1)
     assert "pknd is not running" in run("status").stderr
     # What holds the home runs, and there is no socket yet.
     holder = subprocess.Popen(

@@ -15,8 +15,8 @@ import pytest
 
 import pkn_cli
 from pkn_cli.catalogue import COMMANDS
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_cli.root import pkn
@@ -95,7 +95,7 @@ def test_every_hint_stays_on_one_line_and_gives_pkn_its_values(shell, tmp_path, 
     commands, expected = [], []
     for sentence, command, values in hints():
         for columns in (40, 80):
-            monkeypatch.setattr("pkn_cli.output.tables.columns", lambda width=columns: width)
+            monkeypatch.setattr("pkn_cli.output.tables.terminal_width", lambda width=columns: width)
             for lines in (wrap(sanitized(sentence), columns), field_lines([("try", sanitized(sentence))])):
                 assert any(command in line for line in lines), lines
         if values:

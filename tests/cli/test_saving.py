@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.saving import safe_name, save
+from pkn_cli.saving import safe_name, save_file
 from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
@@ -68,5 +68,5 @@ def test_a_saved_file_and_its_folder_reach_the_disk_and_not_only_the_drive(
     """On macOS fsync alone ends in the drive's cache."""
     synced: list[int] = []
     monkeypatch.setattr(system, "sync_file", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
-    save(str(tmp_path / "text"), [b"text"])
+    save_file(str(tmp_path / "text"), [b"text"])
     assert synced == [(tmp_path / "text").stat().st_ino, tmp_path.stat().st_ino]

@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.service.launchd import agent
+from pkn_cli.service.launchd import build_agent_plist
 from pkn_cli.service.manager import daemon_command
-from pkn_cli.service.systemd import unit
+from pkn_cli.service.systemd import build_user_unit
 from tests.cli.conftest import REPOSITORY
 
 Pkn = Callable[..., subprocess.CompletedProcess[str]]
@@ -126,7 +126,7 @@ def test_systemd_finds_no_fault_in_the_unit(tmp_path: Path, name: str) -> None:
     file = tmp_path / "pknd.service"
     program, *words = daemon_command(tmp_path / "notes & 5%")
     (tmp_path / name).symlink_to(program)
-    file.write_text(unit([str(tmp_path / name), *words], tmp_path / "errors"))
+    file.write_text(build_user_unit([str(tmp_path / name), *words], tmp_path / "errors"))
     checked = subprocess.run(
         ["systemd-analyze", "--user", "--man=no", "verify", file],
         capture_output=True,
@@ -139,5 +139,5 @@ def test_systemd_finds_no_fault_in_the_unit(tmp_path: Path, name: str) -> None:
 
 def test_launchd_gets_the_command_as_it_is() -> None:
     command = daemon_command(REPOSITORY / "a & <b>")
-    read = plistlib.loads(agent("org.pkn.pknd", command, Path("/errors")))
+    read = plistlib.loads(build_agent_plist("org.pkn.pknd", command, Path("/errors")))
     assert read["ProgramArguments"] == command and read["RunAtLoad"] is True

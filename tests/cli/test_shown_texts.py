@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from wcwidth import wcswidth
 
-from pkn_cli.output.markdown import rendered
+from pkn_cli.output.markdown import render_markdown
 from pkn_protocol.control.items import TextState
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
@@ -118,7 +118,7 @@ def test_nothing_in_a_text_is_obeyed(text: str, daemon: FakeDaemon, on_terminal:
 
 
 def _lines(text: str, width: int) -> list[str]:
-    lines = rendered(text, width)
+    lines = render_markdown(text, width)
     assert lines is not None
     return [_STYLE.sub("", line) for line in lines]
 
@@ -161,7 +161,7 @@ def _lines(text: str, width: int) -> list[str]:
 )
 def test_any_markdown_fits_and_keeps_its_words(pieces: list[str], width: int) -> None:
     text = "".join(pieces)
-    lines = rendered(text, width)
+    lines = render_markdown(text, width)
     if lines is None:
         return
     shown = [_STYLE.sub("", line) for line in lines]
@@ -173,7 +173,7 @@ def test_any_markdown_fits_and_keeps_its_words(pieces: list[str], width: int) ->
 
 
 def test_deep_nesting_loses_nothing() -> None:
-    assert rendered(">" * 500 + " deep", 80) is None
+    assert render_markdown(">" * 500 + " deep", 80) is None
 
 
 def test_a_wide_table_becomes_a_list_on_a_narrow_terminal() -> None:
@@ -196,4 +196,4 @@ def test_a_picture_says_how_to_open_it(daemon: FakeDaemon, run: Run) -> None:
 @pytest.mark.slow
 def test_a_table_of_countless_cells_is_shown_as_typed() -> None:
     table = f"|{'a|' * 200}\n|{'-|' * 200}\n" + "a\n" * 1_000
-    assert rendered(table, 80) is None
+    assert render_markdown(table, 80) is None

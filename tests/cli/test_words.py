@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_cli.output.amounts import age, moment, size, span
+from pkn_cli.output.amounts import format_age, format_duration, format_time, size
 from pkn_cli.output.detail import detail_lines
-from pkn_cli.output.foreign import REPLACEMENT, sanitized
-from pkn_cli.output.hits import marked_lines
+from pkn_cli.output.hits import highlight_passage
 from pkn_cli.output.references import author_name, item_ref, key_ref, person_ref
+from pkn_cli.output.safe_text import REPLACEMENT, sanitized
 from pkn_cli.output.terminal import clip, display_width
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import TimedParagraph
@@ -68,12 +68,12 @@ def test_sizes(count: int, shown: str) -> None:
 
 
 def test_times() -> None:
-    assert [span(seconds) for seconds in (0, 59, 61, 7_200, 200_000, 70_000_000)] == [
+    assert [format_duration(seconds) for seconds in (0, 59, 61, 7_200, 200_000, 70_000_000)] == [
         *("0 s", "59 s", "1 min", "2 h", "2 d", "2 y")
     ]
-    assert age(1_000, now_ms=61_000) == "1 min"
-    assert age(61_000, now_ms=1_000) == "in 1 min"
-    assert moment(10**20).endswith(" ms")
+    assert format_age(1_000, now_ms=61_000) == "1 min"
+    assert format_age(61_000, now_ms=1_000) == "in 1 min"
+    assert format_time(10**20).endswith(" ms")
 
 
 def test_references_are_what_one_types() -> None:
@@ -93,13 +93,13 @@ def test_a_claimed_name_is_never_taken_for_a_chosen_one() -> None:
 
 
 def test_matched_words_are_marked() -> None:
-    assert marked_lines("The layer turns.", [Mark(4, 9)]) == ["The **layer** turns."]
+    assert highlight_passage("The layer turns.", [Mark(4, 9)]) == ["The **layer** turns."]
 
 
 def test_marks_stay_in_place_in_a_passage_that_was_wrapped_and_made_harmless() -> None:
     passage = "\x1b[1m" + "word " * 40 + "drag end"
     at = passage.index("drag")
-    lines = marked_lines(passage, [Mark(at, at + 4)])
+    lines = highlight_passage(passage, [Mark(at, at + 4)])
     assert len(lines) > 1
     assert lines[-1].endswith("**drag** end")
 
@@ -109,7 +109,7 @@ def test_marks_stay_in_place_in_a_passage_that_was_wrapped_and_made_harmless() -
     st.lists(st.tuples(st.integers(-5, 400), st.integers(-5, 400)), max_size=5),
 )
 def test_marks_of_any_kind_lose_no_text(passage: str, places: list[tuple[int, int]]) -> None:
-    lines = marked_lines(passage, [Mark(start, end) for start, end in places])
+    lines = highlight_passage(passage, [Mark(start, end) for start, end in places])
     shown = "".join("".join(lines).replace("**", "").split())
     assert shown == "".join(sanitized(passage).replace("**", "").split()) or "*" in passage
 

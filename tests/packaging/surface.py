@@ -20,7 +20,7 @@ from typing import Any
 
 import click
 
-from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
+from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
 from pkn_protocol import control
 from pkn_protocol.control.routes import all_routes
 from pknd.main import argument_parser
@@ -91,7 +91,7 @@ def _command(name: str, command: click.Command) -> Entries:
 
 def program() -> Entries:
     """List commands with their flags, routes and settings."""
-    yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITS).items()]
+    yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITUAL_NAMES).items()]
     yield "pknd", [flag for action in argument_parser()._actions for flag in action.option_strings]
     for typed in (*COMMANDS, *ALIASES):
         entry = COMMANDS[name := ALIASES.get(typed, typed)]

@@ -19,7 +19,7 @@ from lxml import html
 
 from pkn_cli.context import App
 from pkn_cli.desktop.installing import stop
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pknd.storage.store.engine.database import OLDEST_SQLITE
 from tests.support.harness import Node, running, wait_for
 from tests.support.icon import Account, follow
@@ -161,13 +161,13 @@ def _joins_and_is_notified(zoe, anna, desktop):
 
 
 def _survives_failed_updates(zoe):
-    daemon = daemon_process(zoe.home)
+    daemon = find_daemon_pid(zoe.home)
     zoe.environment["npm_config_offline"] = "true"
     zoe.environment["npm_config_cache"] = str(zoe.user / "empty")
     assert "The visual editor is missing" in zoe.types(LINE, 1)
     with zoe.with_changed("requirements/dev.txt", r"^click==\S+", "click==0.1"):
         assert "nothing has changed" in zoe.types(f"{LINE} --without-editor", 1)
-    assert daemon_process(zoe.home) == daemon
+    assert find_daemon_pid(zoe.home) == daemon
     with zoe.with_changed("pknd/pknd/daemon.py", r"\Z", "raise ImportError('a library is blocked')"):
         said = zoe.types(f"{LINE} --without-editor", 1)
     assert "a library is blocked" in said and "your earlier pkn runs again" in said
@@ -196,6 +196,6 @@ def _uninstalls(zoe):
     shutil.copy(REPOSITORY / "start.py", zoe.download)
     said = zoe.types(f"{LINE} --uninstall")
     assert str(zoe.home) in said and "uv cache clean" in said
-    assert daemon_process(zoe.home) is None and (zoe.home / "pkn.db").exists()
+    assert find_daemon_pid(zoe.home) is None and (zoe.home / "pkn.db").exists()
     assert not unit.exists() and not zoe.entry.exists()
     assert [*zoe.tools.glob("pkn*"), *zoe.user.glob(".local/bin/pkn*")] == []

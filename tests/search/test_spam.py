@@ -17,7 +17,7 @@ import pytest
 from bench.documents import Collection, collection, is_there
 from bench.payloads import text_payload
 from bench.relevance import ndcg
-from pkn_cli.demo.people import GARDENS
+from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
@@ -52,7 +52,7 @@ def texts() -> Collection:
     """cran where it is at hand, else the gardens of the demonstration, asked for the names of their files."""
     if is_there("cran"):
         return collection("cran")
-    documents = {path.name: path.read_text("utf-8") for path in sorted(GARDENS.rglob("*.md"))}
+    documents = {path.name: path.read_text("utf-8") for path in sorted(SAMPLE_NOTES_FOLDER.rglob("*.md"))}
     names = {name: Path(name).stem.replace("-", " ") for name in documents}
     return Collection("gardens", documents, names, {name: {name: 1} for name in documents})
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, ClassVar, TypeVar
 from unittest.mock import patch
 
-from pkn_cli.catalogue import resolve
+from pkn_cli.catalogue import resolve_command_name
 from pkn_cli.root import pkn
 from pknd.storage.home import open_home
 from pknd.storage.store.engine.lock import HomeLock
@@ -106,7 +106,9 @@ class InsideNode(AnyNode):
         self.stop()
 
     def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-        assert not words or resolve(words[0]) not in _NEED_A_PROCESS, f"pkn {words[0]} needs a Node"
+        assert not words or resolve_command_name(words[0]) not in _NEED_A_PROCESS, (
+            f"pkn {words[0]} needs a Node"
+        )
         given, out, errors = (
             io.TextIOWrapper(io.BytesIO(data), "utf-8") for data in ((text or "").encode(), b"", b"")
         )

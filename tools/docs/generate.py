@@ -13,7 +13,7 @@ from pathlib import Path
 
 import click
 
-from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
+from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
 from pkn_cli.root import pkn
 from pknd.main import EXIT_HOME_IN_USE, EXIT_WRONG_WORDS, argument_parser
 
@@ -95,7 +95,7 @@ def _parts() -> Iterator[str]:
             raise LookupError(name)
         yield from _command(command, name, root)
     yield "## Other names\n"
-    others = [f"`pkn {alias}` is `pkn {name}`" for alias, name in {**ALIASES, **HABITS}.items()]
+    others = [f"`pkn {alias}` is `pkn {name}`" for alias, name in {**ALIASES, **HABITUAL_NAMES}.items()]
     yield "; ".join(others) + ".\n"
     yield _EARLIER
 

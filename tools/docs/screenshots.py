@@ -14,7 +14,7 @@ from pathlib import Path
 from PIL import Image
 from playwright.sync_api import Page, sync_playwright
 
-from pkn_cli.demo.people import Person, invented, wait_for
+from pkn_cli.demo.people import Person, demo_people, wait_for
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
 WIDTH = 1280
@@ -24,7 +24,7 @@ _QUIET = ("--disable-background-networking", "--disable-component-update", "--di
 
 
 def main() -> int:
-    with invented("Ada", "Bruno", "Chiara", on_step=lambda _: None) as people:
+    with demo_people("Ada", "Bruno", "Chiara", on_step=lambda _: None) as people:
         prepare(*people)
         take(people[0].json("web", "--no-browser")["url"])
     return 0

@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from pkn_cli.demo.people import GARDENS
+from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 
 ROOT = Path(__file__).resolve().parents[2]
 PKN = Path(sys.executable).with_name("pkn")
@@ -147,7 +147,7 @@ class Tour:
         self.folder = folder
         self.names: dict[str, str] = {}
         (folder / "sourdough.md").write_text(PAGE_OF_ANNA, encoding="utf-8")
-        shutil.copytree(GARDENS, folder / "cli" / "pkn_cli" / "demo" / "gardens")
+        shutil.copytree(SAMPLE_NOTES_FOLDER, folder / "cli" / "pkn_cli" / "demo" / "gardens")
         for who in PEOPLE:
             (folder / f"home-{who}").mkdir(mode=0o700)
             (folder / f"home-{who}" / "config.toml").write_text('listen = "127.0.0.1:0"\n', encoding="utf-8")

@@ -11,14 +11,14 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.meaning import offer_for_question
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.meaning import offer_model_for_question
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import author_name, item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.writing import text_given
+from pkn_cli.text_input import text_from_arguments
 from pkn_protocol.control.discovering import (
     SOLVED_LIKE,
     WHO,
@@ -32,8 +32,8 @@ from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 
-CONSENT = "pass it on to a friend, a colleague or a team, with your name"
-_NAMED = 3
+ONWARD_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
+_MAX_LISTED_EXPERTS = 3
 
 
 @command(
@@ -55,7 +55,7 @@ _NAMED = 3
 @click.option(
     "--onward/--no-onward",
     default=None,
-    help=f"Let its readers {CONSENT} (default: ask on a terminal, else no).",
+    help=f"Let its readers {ONWARD_CONSENT} (default: ask on a terminal, else no).",
 )
 def ask(
     app: App,
@@ -75,8 +75,8 @@ def ask(
     TEXT is the question, or - for standard input. Without TEXT your editor opens. Undo: pkn retract.
     """
     if onward is None and audience not in ("public", "private") and not app.json and can_ask():
-        onward = click.confirm(f"May its readers {CONSENT}?", default=True, err=True)
-    question = text_given(text, "question")
+        onward = click.confirm(f"May its readers {ONWARD_CONSENT}?", default=True, err=True)
+    question = text_from_arguments(text, "question")
     request = PublishRequest(
         text=question,
         title=title,
@@ -89,35 +89,35 @@ def ask(
     )
     with StatusLine("publishing", enabled=not app.json):
         reply = app.client.json(PUBLISH, request)
-    published = app.result(Published, reply)
+    published = app.read_result(Published, reply)
     print_published(app, published)
     if onward:
-        app.note(f"its readers may {CONSENT}")
+        app.note(f"its readers may {ONWARD_CONSENT}")
     # The question is published, also if these fail.
     with suppress(Failure):
-        _name_solved(app, published.title)
+        _print_solved_questions(app, published.title)
     with suppress(Failure):
-        _name_experts(app, published.title, published.audience)
-    offer_for_question(app, published.id)
+        _print_experts(app, published.title, published.audience)
+    offer_model_for_question(app, published.id)
 
 
-def _name_solved(app: App, question: str) -> None:
+def _print_solved_questions(app: App, question: str) -> None:
     for solved in read(Related, app.client.json(SOLVED_LIKE, SolvedRequest(question))).items:
-        showing = typed("show {}", item_ref(solved.item))
-        app.note(sanitized(f'a similar question is solved: "{solved.title}"; to read it: {showing}'))
+        show_command = typed("show {}", item_ref(solved.item))
+        app.note(sanitized(f'a similar question is solved: "{solved.title}"; to read it: {show_command}'))
 
 
-def _with_note(expert: Expert) -> str:
+def _describe_expert(expert: Expert) -> str:
     name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=False)
     return f'{name} (wrote "{sanitized(expert.items[0].title)}")' if expert.items else name
 
 
-def _name_experts(app: App, question: str, audience: str) -> None:
+def _print_experts(app: App, question: str, audience: str) -> None:
     reply = app.client.json(WHO, WhoRequest(question, audience=audience, question=True))
-    others = [one for one in read(Experts, reply).people if one.trust is not Trust.SELF]
-    names = [*map(_with_note, others[:_NAMED])]
+    others = [expert for expert in read(Experts, reply).people if expert.trust is not Trust.SELF]
+    names = [*map(_describe_expert, others[:_MAX_LISTED_EXPERTS])]
     if names:
-        more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
+        more = f" and {len(others) - _MAX_LISTED_EXPERTS} more" if len(others) > _MAX_LISTED_EXPERTS else ""
         app.note(
             f"a guess at who may know the answer: {', '.join(names)}{more}; "
             "it is news to colleagues, and to people who trust you or somebody who vouches for you"

@@ -6,15 +6,15 @@ import sys
 
 import click
 
+from pkn_cli.backup_process import run_backup
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.descriptors import writable_by_daemon
+from pkn_cli.descriptors import output_path_for_daemon
 from pkn_cli.failures import Exit, Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_cli.saving_home import run_backup
 
 _MAX_LISTED_FILES = 10
 
@@ -42,7 +42,7 @@ def backup(
     with "incomplete" in its name.
     """
     if set_passphrase or no_passphrase:
-        _change_passphrase(app, "" if no_passphrase else _asked_passphrase())
+        _change_passphrase(app, "" if no_passphrase else _read_passphrase())
         if file is None:
             return
     if file is None:
@@ -52,43 +52,43 @@ def backup(
             f"name one, as in: {typed('backup FILE')}",
             status=Exit.WRONG_USAGE,
         )
-    options = ["--file", writable_by_daemon(file), *(["--without-files"] if without_files else [])]
-    done = run_backup(app, "make", options)
+    options = ["--file", output_path_for_daemon(file), *(["--without-files"] if without_files else [])]
+    result = run_backup(app, "make", options)
     if app.json:
-        app.print_json(done)
+        app.print_json(result)
         return
     if is_terminal(sys.stdout):
-        saved = f"{count(int(done['items']), 'item')} of yours saved"
-        app.say(f"{saved}, {size(int(done['bytes']))}: {sanitized(done['file'])}")
-    if done["words_unseen"]:
+        saved = f"{count(int(result['items']), 'item')} of yours saved"
+        app.say(f"{saved}, {size(int(result['bytes']))}: {sanitized(result['file'])}")
+    if result["words_unseen"]:
         app.note(
             "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "
             f"write them down: {typed('identity recovery-words')}"
         )
-    if done["lost"]:
+    if result["lost"]:
         app.note(
-            f"pkn: {count(int(done['lost']), 'item')} saved without the content: its file was changed "
+            f"pkn: {count(int(result['lost']), 'item')} saved without the content: its file was changed "
             "or deleted"
         )
-    for name in done["lacking"][:_MAX_LISTED_FILES]:
+    for name in result["lacking"][:_MAX_LISTED_FILES]:
         app.note(f"pkn: the backup lacks {name}")
-    if done["earlier"]:
-        app.note(f"pkn: the new backup is {done['file']}; {done['earlier']} may hold more, so it is kept")
+    if result["earlier"]:
+        app.note(f"pkn: the new backup is {result['file']}; {result['earlier']} may hold more, so it is kept")
 
 
 def _change_passphrase(app: App, passphrase: str) -> None:
-    done = run_backup(app, "passphrase", secret=passphrase)
+    result = run_backup(app, "passphrase", secret=passphrase)
     if app.json:
-        app.print_json(done)
-    elif done["passphrase"]:
+        app.print_json(result)
+    elif result["passphrase"]:
         app.say("Your recovery words or this passphrase open later backups.")
     else:
         app.say("Only your recovery words open later backups.")
-        if done["words_unseen"]:
+        if result["words_unseen"]:
             app.note(f"pkn: write them down, if you have not yet: {typed('identity recovery-words')}")
 
 
-def _asked_passphrase() -> str:
+def _read_passphrase() -> str:
     if not can_ask():
         return sys.stdin.readline()
     passphrase: str = click.prompt("Passphrase", hide_input=True, confirmation_prompt=True, err=True)

@@ -5,18 +5,18 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
-from pkn_cli.output.people import standing
+from pkn_cli.output.people import relationship_label
 from pkn_cli.output.references import key_ref, person_name
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.standing import PRINTS, change_standing
+from pkn_cli.person_actions import PRINTS_PERSON, run_person_action
 from pkn_protocol.control.people import BLOCK, PERSON, Trust
 
 
-@command("block", prints=PRINTS, examples=["pkn block mallory", "pkn block mallory --yes"])
+@command("block", prints=PRINTS_PERSON, examples=["pkn block mallory", "pkn block mallory --yes"])
 @click.argument("person")
 @options.yes("Do not ask whether this is the right person.")
 def block(app: App, person: str, yes: bool) -> None:
@@ -28,14 +28,14 @@ def block(app: App, person: str, yes: bool) -> None:
     Undo: pkn unblock; then pkn trust and pkn vouch, if you trusted or vouched for them.
     """
     if not yes and can_ask():
-        found = app.client.call(PERSON.of(person))
-        if found.trust is not Trust.BLOCKED:
-            name = person_name(found.petname, found.name) or "no name"
+        target = app.client.call(PERSON.of(person))
+        if target.trust is not Trust.BLOCKED:
+            name = person_name(target.petname, target.name) or "no name"
             confirm(
-                f"Block {name} ({key_ref(found.id)}, {standing(found)}) "
-                f"and delete {count(found.items, 'item')} of theirs here?",
+                f"Block {name} ({key_ref(target.id)}, {relationship_label(target)}) "
+                f"and delete {count(target.items, 'item')} of theirs here?",
                 otherwise="nothing was changed",
             )
         # The full id: the user confirmed this person, and no other.
-        person = found.id
-    change_standing(app, BLOCK.of(person), undo=["unblock"])
+        person = target.id
+    run_person_action(app, BLOCK.of(person), undo=["unblock"])

@@ -8,14 +8,14 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import age
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.line_numbers import remember_items
+from pkn_cli.output.amounts import format_age
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
-from pkn_cli.output.paging import print_lines
+from pkn_cli.output.paging import print_paged
 from pkn_cli.output.references import item_ref, name_of
-from pkn_cli.output.terminal import accent, bold, clip, columns, dim, prose_columns
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, clip, dim, prose_width, terminal_width
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.bookmarks import BOOKMARKS, MAX_BOOKMARKS, Bookmark, BookmarkFilter
 
@@ -47,32 +47,36 @@ def bookmarks(app: App, tags: tuple[str, ...], author: str | None, popular: bool
 
     To add one: pkn publish URL. To search their pages: pkn query WORDS --kind bookmark.
     """
-    found = app.answer(BOOKMARKS, BookmarkFilter(tags, author, popular, limit))
-    if not found.bookmarks:
-        none = f"no bookmarks yet; to add one: {typed('publish URL')}"
-        app.note("no bookmarks match" if tags or author else none)
+    listing = app.call_for_result(BOOKMARKS, BookmarkFilter(tags, author, popular, limit))
+    if not listing.bookmarks:
+        empty_message = f"no bookmarks yet; to add one: {typed('publish URL')}"
+        app.note("no bookmarks match" if tags or author else empty_message)
         return
-    remember_items(app.home, [one.kept_by[0].item for one in found.bookmarks])
-    print_lines(line for number, one in enumerate(found.bookmarks, 1) for line in _lines(number, one))
-    if found.total > len(found.bookmarks):
-        app.note(f"{len(found.bookmarks)} of {found.total} addresses; --limit N shows more")
+    remember_items(app.home, [bookmark.kept_by[0].item for bookmark in listing.bookmarks])
+    print_paged(
+        line
+        for number, bookmark in enumerate(listing.bookmarks, 1)
+        for line in _bookmark_lines(number, bookmark)
+    )
+    if listing.total > len(listing.bookmarks):
+        app.note(f"{len(listing.bookmarks)} of {listing.total} addresses; --limit N shows more")
 
 
-def _lines(number: int, one: Bookmark) -> Iterator[str]:
+def _bookmark_lines(number: int, bookmark: Bookmark) -> Iterator[str]:
     if number > 1:
         yield ""
-    reference, title = item_ref(one.kept_by[0].item), title_of(one.title)
-    people = f"  {len(one.kept_by)} people" if len(one.kept_by) > 1 else ""
-    if (room := columns()) is not None:
-        title = clip(title, room - len(f"{number:2}  {reference}  {people}"))
+    reference, title = item_ref(bookmark.kept_by[0].item), title_of(bookmark.title)
+    people = f"  {len(bookmark.kept_by)} people" if len(bookmark.kept_by) > 1 else ""
+    if (max_width := terminal_width()) is not None:
+        title = clip(title, max_width - len(f"{number:2}  {reference}  {people}"))
     yield f"{number:2}  {accent(reference)}  {bold(title)}{people}"
     # A wrapped address could not be clicked.
-    yield _INDENT + sanitized(one.url)
-    width = prose_columns() - len(_INDENT)
-    for keeper in one.kept_by:
-        about = [name_of(keeper, own=keeper.own), age(keeper.time)]
-        about += [sanitized(keeper.audience)] if keeper.own else []
-        about += [f"#{sanitized(tag)}" for tag in keeper.tags]
-        yield from (_INDENT + dim(line) for line in wrap(" · ".join(about), width))
+    yield _INDENT + sanitized(bookmark.url)
+    width = prose_width() - len(_INDENT)
+    for keeper in bookmark.kept_by:
+        details = [name_of(keeper, own=keeper.own), format_age(keeper.time)]
+        details += [sanitized(keeper.audience)] if keeper.own else []
+        details += [f"#{sanitized(tag)}" for tag in keeper.tags]
+        yield from (_INDENT + dim(line) for line in wrap(" · ".join(details), width))
         if keeper.note:
             yield from (f"{_INDENT}  {line}" for line in wrap(sanitized(keeper.note), width - 2))

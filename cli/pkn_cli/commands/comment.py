@@ -71,7 +71,7 @@ def comment(
     onward: bool | None,
     introduces: bool,
     yes: bool,
-    **signing: Any,
+    **sign_off_options: Any,
 ) -> None:
     """Comment on an item, or reply to a comment.
 
@@ -88,16 +88,16 @@ def comment(
 
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
     """
-    given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
-    given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None, "introduce": introduces}
-    marks = [mark for mark, is_given in given.items() if is_given]
+    mark_flags = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
+    mark_flags |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None, "introduce": introduces}
+    marks = [mark for mark, is_given in mark_flags.items() if is_given]
     if len(marks) > 1:
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
     if occurrence is not None and quote is None:
         raise click.UsageError("--occurrence needs --quote")
     if keep and not solved:
         raise click.UsageError("--keep needs --solved")
-    if run_comment_options(item, text, signing, has_others=bool(marks or reply_to)):
+    if run_comment_options(item, text, sign_off_options, has_other_marks=bool(marks or reply_to)):
         return
     if introduces:
         if onward is False:

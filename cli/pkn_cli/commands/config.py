@@ -13,12 +13,12 @@ from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import wait_for_model
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, clip, columns
+from pkn_cli.output.terminal import can_ask, clip, terminal_width
 from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.routes import Route
@@ -51,17 +51,17 @@ def config() -> None:
 )
 def list_settings(app: App) -> None:
     """List all settings."""
-    reply, _ = _ask(app, SETTINGS, "list")
+    reply, _ = _request_settings(app, SETTINGS, "list")
     print_table(
         ["setting", "value", "from", "meaning"],
         [
             [
-                one.key,
-                clip(one.value, _VALUE_COLUMNS) if columns() else one.value,
-                one.source.value,
-                one.meaning,
+                setting.key,
+                clip(setting.value, _VALUE_COLUMNS) if terminal_width() else setting.value,
+                setting.source.value,
+                setting.meaning,
             ]
-            for one in app.result(Settings, reply).settings
+            for setting in app.read_result(Settings, reply).settings
         ],
         flexible=3,
     )
@@ -71,8 +71,8 @@ def list_settings(app: App) -> None:
 @click.argument("key")
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
-    reply, _ = _ask(app, SETTING, "get", key)
-    app.say(sanitized(app.result(Setting, reply).value))
+    reply, _ = _request_settings(app, SETTING, "get", key)
+    app.say(sanitized(app.read_result(Setting, reply).value))
 
 
 @config.command(
@@ -85,7 +85,7 @@ def set_setting(app: App, key: str, value: str) -> None:
     models = {"meaning": (OFF, *MODEL_BYTES), "speech_model": (*recognition.MODEL_BYTES,)}.get(key)
     if models and value.lower() not in ("", *models) and Path(value).is_dir():
         value = str(Path(value).resolve())
-    _show_changed(app, *_ask(app, SET_SETTING, "set", key, value))
+    _print_changed_setting(app, *_request_settings(app, SET_SETTING, "set", key, value))
 
 
 @config.command(
@@ -94,7 +94,7 @@ def set_setting(app: App, key: str, value: str) -> None:
 @click.argument("key")
 def unset_setting(app: App, key: str) -> None:
     """Reset a setting to its default."""
-    _show_changed(app, *_ask(app, UNSET_SETTING, "unset", key))
+    _print_changed_setting(app, *_request_settings(app, UNSET_SETTING, "unset", key))
 
 
 @config.command(
@@ -115,42 +115,48 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
     """
     if item and everything:
         raise click.UsageError("give either ITEM or --all")
-    done = app.answer(recognition.AGAIN, request := recognition.AgainRequest(item, everything, decline, yes))
-    files, notes = done.files, done.notes
-    while done.warning:
+    result = app.call_for_result(
+        recognition.AGAIN, request := recognition.AgainRequest(item, everything, decline, yes)
+    )
+    files, notes = result.files, result.notes
+    while result.warning:
         if app.json or not can_ask():
-            app.warn(f"{done.warning}. To recognise these files too, add --yes")
+            app.warn(f"{result.warning}. To recognise these files too, add --yes")
             break
-        app.warn(done.warning)
+        app.warn(result.warning)
         if not click.confirm("Recognise these again?", err=True):
             break
-        done = app.answer(recognition.AGAIN, replace(request, confirmed=True, warning_id=done.warning_id))
-        files, notes = done.files + (0 if everything else files), (*notes, *done.notes)
+        result = app.call_for_result(
+            recognition.AGAIN, replace(request, confirmed=True, warning_id=result.warning_id)
+        )
+        files, notes = result.files + (0 if everything else files), (*notes, *result.notes)
     app.say(f"{count(files, 'file')} will be recognised again")
     for note in dict.fromkeys(notes):
         app.note(note)
 
 
-def _ask(app: App, route: Route[Any, Any], act: str, *words: str) -> tuple[JsonObject, bool]:
+def _request_settings(
+    app: App, route: Route[Any, Any], action: str, *arguments: str
+) -> tuple[JsonObject, bool]:
     """Ask the daemon, or the settings file if none runs. Return the reply, and whether a daemon runs."""
     try:
-        return app.client.json(route.of(*words[:1]), *map(SettingRequest, words[1:])), True
+        return app.client.json(route.of(*arguments[:1]), *map(SettingRequest, arguments[1:])), True
     except NotRunning:
         from pkn_cli.offline import settings_offline
 
-        return settings_offline(app, act, *words), False
+        return settings_offline(app, action, *arguments), False
 
 
-def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
-    setting = app.result(Setting, reply)
+def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> None:
+    setting = app.read_result(Setting, reply)
     app.say(f"{sanitized(setting.key)} = {sanitized(setting.value)}")
     for alert in setting.alerts:
         app.note(f"pkn: {alert.text}; {alert.next}")
-    if setting.key == "meaning" and running:
+    if setting.key == "meaning" and is_running:
         wait_for_model(app)
     if setting.key == "recognise" and setting.value != recognition.OFF:
         app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
     if setting.key in ("scan_languages", "speech_model"):
         app.note(f"earlier files keep their words; to read them again: {typed('config recognise-again')}")
-    if setting.needs_restart and running:
+    if setting.needs_restart and is_running:
         app.note(f"the new value applies from the next start on: {typed('restart')}")

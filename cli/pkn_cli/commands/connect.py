@@ -7,7 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.commands.peers import print_peer
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import key_ref
 from pkn_protocol.control.people import CONNECT, ConnectRequest, Trust
@@ -31,7 +31,7 @@ def connect(app: App, address: str, identifier: str | None) -> None:
     """
     request = ConnectRequest(address, identifier)
     with StatusLine(f"connecting to {address}", enabled=not app.json):
-        peer = app.answer(CONNECT, request)
+        peer = app.call_for_result(CONNECT, request)
     print_peer(peer)
     if peer.trust is Trust.NONE and peer.author:
         app.note(f"to trust them: {typed('trust {}', key_ref(peer.author))}")

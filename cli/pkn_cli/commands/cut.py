@@ -5,14 +5,14 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import widening
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
+from pkn_cli.confirmation import send_confirming_readers
 from pkn_cli.context import App
-from pkn_cli.editing import source_given, with_whole_text
+from pkn_cli.editing import fetch_editable_item, resolve_source
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.writing import text_from_editor
+from pkn_cli.text_input import text_from_editor
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.pages import CUT, CutRequest
 
@@ -38,14 +38,14 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     write in the item's team or section, --to may name that one. A cutting of your own sealed item keeps its
     readers. More readers need your yes, and do not get the item's title and tags.
     """
-    path, text = source_given(source)
+    path, text = resolve_source(source)
     if source is None:
-        detail = with_whole_text(app, item, "cut")
+        detail = fetch_editable_item(app, item, "cut")
         item, text = detail.id, text_from_editor(detail.text or "")
 
     def send(widen: bool) -> JsonObject:
         with StatusLine("publishing", enabled=not app.json):
             return app.client.json(CUT.of(item), CutRequest(path, text, title, audience, widen))
 
-    reply = widening(send, yes=yes)
-    print_published(app, app.result(Published, reply))
+    reply = send_confirming_readers(send, yes=yes)
+    print_published(app, app.read_result(Published, reply))

@@ -14,9 +14,9 @@ from pkn_cli.browser import open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.demo import story
-from pkn_cli.demo.people import Person, Step, invented
+from pkn_cli.demo.people import Person, Step, demo_people
 from pkn_cli.demo.prompt import run_prompt
-from pkn_cli.output.advised import shell_command, unbroken
+from pkn_cli.output.command_hints import mark_unbreakable, shell_command
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask, is_terminal
 
@@ -39,24 +39,24 @@ def demo(app: App, web: bool) -> None:
     if web and app.json:
         raise click.UsageError("--web and --json cannot be used together")
     steps: list[Step] = []
-    with invented(*story.NAMES, on_step=steps.append) as people:
+    with demo_people(*story.NAMES, on_step=steps.append) as people:
         ada, chiara, bruno = people
         with StatusLine("starting three daemons with sample notes", enabled=not app.json):
             story.prepare(ada, chiara, bruno)
         if not app.json:
-            app.say(story.OPENING)
+            app.say(story.INTRODUCTION)
         story.play(ada, chiara, Person.pkn if app.json else Person.pkn_on_screen)
         if web:
-            open_page(ada.json("web", "--no-browser")["url"], help_command=_command_of(ada, "--help"))
+            open_page(ada.json("web", "--no-browser")["url"], help_command=_command_line_for(ada, "--help"))
         if not app.json:
-            _stay(app, people, web=web)
+            _keep_running(app, people, web=web)
     if app.json:
         app.print_json({"steps": [step._asdict() for step in steps]})
     else:
         app.say("The daemons have stopped, and their folder is deleted.")
 
 
-def _stay(app: App, people: list[Person], *, web: bool) -> None:
+def _keep_running(app: App, people: list[Person], *, web: bool) -> None:
     """Keep the daemons running for as long as somebody can use them."""
     has_terminal = can_ask() and is_terminal(sys.stdout)
     if not (has_terminal or web):
@@ -64,7 +64,7 @@ def _stay(app: App, people: list[Person], *, web: bool) -> None:
     if has_terminal:
         app.say("\nType commands as ada, chiara or bruno, such as: bruno query sourdough")
     app.say("Ctrl-C ends the demo, and deletes it. In another terminal:")
-    app.say(_command_of(people[0], "news"))
+    app.say(_command_line_for(people[0], "news"))
     with suppress(KeyboardInterrupt):
         if has_terminal:
             run_prompt(people)
@@ -74,19 +74,21 @@ def _stay(app: App, people: list[Person], *, web: bool) -> None:
 
 def _wait_for_interrupt() -> None:
     # On Windows, Ctrl-C does not end a wait without a timeout.
-    never = threading.Event()
-    while not never.wait(1):
+    never_set = threading.Event()
+    while not never_set.wait(1):
         pass
 
 
-def _command_of(person: Person, word: str) -> str:
-    return unbroken(f"{shell_command('{} --home {}', _program(), str(person.home))} {word}")
+def _command_line_for(person: Person, argument: str) -> str:
+    return mark_unbreakable(
+        f"{shell_command('{} --home {}', _pkn_executable(), str(person.home))} {argument}"
+    )
 
 
-def _program() -> str:
+def _pkn_executable() -> str:
     """Return how another terminal starts this pkn. It may not be installed for good."""
-    own = shutil.which("pkn", path=Path(sys.executable).parent)
-    usual = shutil.which("pkn")
-    if own is None or (usual is not None and Path(usual).samefile(own)):
+    own_path = shutil.which("pkn", path=Path(sys.executable).parent)
+    on_path = shutil.which("pkn")
+    if own_path is None or (on_path is not None and Path(on_path).samefile(own_path)):
         return "pkn"
-    return own
+    return own_path

@@ -8,21 +8,21 @@ from dataclasses import replace
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.words import with_words
-from pkn_cli.work import run_work
+from pkn_cli.recovery_words import call_with_recovery_words
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.device_removal import (
     REMOVE_DEVICE,
     RemovedDevice,
@@ -54,7 +54,7 @@ def device() -> None:
 @click.option(
     "--expires",
     "minutes",
-    callback=options.minutes,
+    callback=options.parse_minutes,
     metavar="TIME",
     help="Let it expire after 10min, 12h or 2d (default 1h).",
 )
@@ -69,10 +69,10 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
     of your identity is off this machine, the command asks for your 24 recovery words, or reads them from
     standard input. Undo: pkn invite remove.
     """
-    reply = with_words(
+    reply = call_with_recovery_words(
         lambda words: app.client.json(INVITE_DEVICE, InviteDeviceRequest(minutes, addresses, words))
     )
-    print_invitation(app, app.result(Invitation, reply))
+    print_invitation(app, app.read_result(Invitation, reply))
 
 
 @device.command(
@@ -80,19 +80,22 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
 )
 def list_devices(app: App) -> None:
     """List your machines."""
-    found = app.answer(DEVICES).devices
-    rows = [[one.id[:8], sanitized(one.name), _state(one), ago(one.added)] for one in found]
-    print_table(["id", "name", "state", "added"], rows, flexible=1, spare=(3,))
+    machines = app.call_for_result(DEVICES).devices
+    rows = [
+        [machine.id[:8], sanitized(machine.name), _describe_state(machine), ago(machine.added)]
+        for machine in machines
+    ]
+    print_table(["id", "name", "state", "added"], rows, flexible=1, droppable=(3,))
 
 
-def _state(one: OwnDevice) -> str:
-    if one.removed is not None:
-        return f"removed {ago(one.removed)}"
-    if one.this:
+def _describe_state(machine: OwnDevice) -> str:
+    if machine.removed is not None:
+        return f"removed {ago(machine.removed)}"
+    if machine.this:
         return "this machine"
-    if one.connected:
+    if machine.connected:
         return "connected"
-    return "not met yet" if one.last_seen is None else f"seen {ago(one.last_seen)}"
+    return "not met yet" if machine.last_seen is None else f"seen {ago(machine.last_seen)}"
 
 
 @device.command(
@@ -107,8 +110,8 @@ def rename(app: App, ref: str, name: str) -> None:
 
     DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
     """
-    one = app.answer(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
-    app.say(f"{one.id[:8]} is now called {sanitized(one.name)}")
+    renamed = app.call_for_result(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
+    app.say(f"{renamed.id[:8]} is now called {sanitized(renamed.name)}")
 
 
 @device.command(
@@ -123,16 +126,24 @@ def duplicates(app: App, retract: bool) -> None:
     Run it on the machine that imported later, after the two have met. With --retract its files continue the
     items of the other machine. A copy with edits, remarks or links to it stays.
     """
-    reply = run_work(app, DUPLICATES, DuplicatesRequest(retract), "comparing")
-    found, fate = app.result(Duplicates, reply).duplicates, "retracted" if retract else "spare"
-    if not found:
+    reply = run_with_progress(app, DUPLICATES, DuplicatesRequest(retract), "comparing")
+    duplicate_files, outcome = (
+        app.read_result(Duplicates, reply).duplicates,
+        "retracted" if retract else "spare",
+    )
+    if not duplicate_files:
         app.note("no file of this machine is two items")
         return
     rows = [
-        [item_ref(one.item), sanitized(one.path), f"stays: {one.kept}" if one.kept else fate] for one in found
+        [
+            item_ref(duplicate.item),
+            sanitized(duplicate.path),
+            f"stays: {duplicate.kept}" if duplicate.kept else outcome,
+        ]
+        for duplicate in duplicate_files
     ]
-    print_table(["item", "file", "copy"], rows, flexible=1, spare=(0,))
-    if not retract and not all(one.kept for one in found):
+    print_table(["item", "file", "copy"], rows, flexible=1, droppable=(0,))
+    if not retract and not all(duplicate.kept for duplicate in duplicate_files):
         app.note(f"to retract the spare copies: {typed('device duplicates --retract')}")
 
 
@@ -162,58 +173,60 @@ def remove(
     """
     request = RemoveDeviceRequest(since=since, by_date=by_date, force=force)
     if dry_run or not yes:
-        reply = _ask(app, ref, replace(request, dry_run=True))
-        planned = read(RemovedDevice, reply)
+        reply = _request_removal(app, ref, replace(request, dry_run=True))
+        plan = read(RemovedDevice, reply)
         if not app.json:
-            _print_plan(app, planned)
+            _print_plan(app, plan)
         elif dry_run:
             app.print_json(reply)
         if dry_run:
             return
-        _confirm(planned)
-        ref, request = planned.id, replace(request, as_of=planned.as_of)
-    reply = with_words(lambda words: _ask(app, ref, replace(request, words=words)))
-    done = app.result(RemovedDevice, reply)
-    app.say(f"{sanitized(done.name)} is removed: {_numbers(done)}")
-    app.say(f"The people you trust get new keys: {sanitized(', '.join(done.trusted)) or 'nobody'}")
+        _confirm_removal(plan)
+        ref, request = plan.id, replace(request, as_of=plan.as_of)
+    reply = call_with_recovery_words(lambda words: _request_removal(app, ref, replace(request, words=words)))
+    removed = app.read_result(RemovedDevice, reply)
+    app.say(f"{sanitized(removed.name)} is removed: {_describe_counts(removed)}")
+    app.say(f"The people you trust get new keys: {sanitized(', '.join(removed.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
     app.note(f"check who is in your teams: {typed('team list')}")
 
 
-def _ask(app: App, ref: str, request: RemoveDeviceRequest) -> JsonObject:
+def _request_removal(app: App, ref: str, request: RemoveDeviceRequest) -> JsonObject:
     with StatusLine("going through its records", enabled=not app.json):
         return app.client.json(REMOVE_DEVICE.of(ref), request)
 
 
-def _confirm(planned: RemovedDevice) -> None:
+def _confirm_removal(plan: RemovedDevice) -> None:
     if not can_ask():
         raise Failure(
             "usage",
-            f"removing {planned.name} cannot be undone, and there is no terminal to ask on",
+            f"removing {plan.name} cannot be undone, and there is no terminal to ask on",
             "confirm with --yes",
             status=Exit.WRONG_USAGE,
         )
     confirm(
-        f"Remove {sanitized(planned.name)} for good ({_numbers(planned)})?", otherwise="nothing was removed"
+        f"Remove {sanitized(plan.name)} for good ({_describe_counts(plan)})?", otherwise="nothing was removed"
     )
 
 
-def _numbers(removed: RemovedDevice) -> str:
+def _describe_counts(removed: RemovedDevice) -> str:
     return f"{count(removed.kept, 'record')} kept, {removed.deleted} deleted"
 
 
-def _print_plan(app: App, planned: RemovedDevice) -> None:
-    _print_records(app, "To stay valid", planned.kept, planned.last_kept)
-    _print_records(app, "To be deleted", planned.deleted, planned.last_deleted)
-    for warning in planned.warnings:
+def _print_plan(app: App, plan: RemovedDevice) -> None:
+    _print_records(app, "To stay valid", plan.kept, plan.last_kept)
+    _print_records(app, "To be deleted", plan.deleted, plan.last_deleted)
+    for warning in plan.warnings:
         app.note(f"pkn: {warning}")
 
 
-def _print_records(app: App, fate: str, number: int, last: Sequence[SignedRecord]) -> None:
-    app.say(f"{fate}: {count(number, 'record')}" + ("; these arrived last" if number > len(last) else ""))
-    if last:
+def _print_records(app: App, heading: str, total: int, last_records: Sequence[SignedRecord]) -> None:
+    app.say(
+        f"{heading}: {count(total, 'record')}" + ("; these arrived last" if total > len(last_records) else "")
+    )
+    if last_records:
         rows = [
-            [one.kind, sanitized(" ".join(one.title.split())), ago(one.time), ago(one.received)]
-            for one in last
+            [record.kind, sanitized(" ".join(record.title.split())), ago(record.time), ago(record.received)]
+            for record in last_records
         ]
         print_table(["kind", "title", "dated", "arrived"], rows, flexible=1)

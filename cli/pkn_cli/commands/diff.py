@@ -7,19 +7,19 @@ from contextlib import suppress
 import click
 
 from pkn_cli.command import command
-from pkn_cli.commenting import comment_named
+from pkn_cli.commenting import find_comment
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import moment
-from pkn_cli.output.changes import diff_lines, suggestion_lines
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import format_time
+from pkn_cli.output.conflicts import conflict_lines
+from pkn_cli.output.diffs import diff_lines, suggestion_lines
 from pkn_cli.output.items import title_of
-from pkn_cli.output.paging import print_lines
+from pkn_cli.output.paging import print_paged
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import bold
-from pkn_cli.output.unshown import unshown_lines
-from pkn_cli.sign_offs import note_shown
+from pkn_cli.sign_offs import record_shown_text
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.items import ITEM, ShowOptions, Version
 from pkn_protocol.control.pages import CHANGES, Comparison
@@ -45,21 +45,21 @@ def diff(app: App, item: str, before: str | None, after: str | None, signed: boo
     if signed or approved:
         if before or (signed and approved):
             raise click.UsageError("give only one of A, --signed and --approved")
-        _since(app, item, approved=approved)
+        _print_changes_since_sign_off(app, item, approved=approved)
         return
     try:
         with StatusLine("fetching", enabled=not app.json):
-            changes = app.answer(CHANGES.of(item), Comparison(before=before, after=after))
+            changes = app.call_for_result(CHANGES.of(item), Comparison(before=before, after=after))
     except Failure as failure:
-        comment = comment_named(app, item) if failure.code == "conflict" else None
+        comment = find_comment(app, item) if failure.code == "conflict" else None
         if comment is None or comment.suggestion is None:
             raise
         if app.json:
             app.print_json(to_json(comment.suggestion))
         else:
-            print_lines(list(suggestion_lines(comment.suggestion)))
+            print_paged(list(suggestion_lines(comment.suggestion)))
         return
-    lines = [f"{_called(changes.before)} → {_called(changes.after)}"]
+    lines = [f"{_describe_version(changes.before)} → {_describe_version(changes.after)}"]
     if changes.before.title != changes.after.title:
         lines.append(f"title: {title_of(changes.before.title)} → {title_of(changes.after.title)}")
     tags = [*(f"+{tag}" for tag in changes.tags_added), *(f"-{tag}" for tag in changes.tags_removed)]
@@ -67,25 +67,25 @@ def diff(app: App, item: str, before: str | None, after: str | None, signed: boo
         lines.append(f"tags: {sanitized(' '.join(tags))}")
     if changes.moved_to is not None:
         lines.append(f"moved to: {sanitized(changes.moved_to)}")
-    print_lines([*lines, *diff_lines(changes.diff)])
+    print_paged([*lines, *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")
-    note_shown(app, changes.item, (changes.after.id,), (changes.before.id,))
+    record_shown_text(app, changes.item, (changes.after.id,), (changes.before.id,))
     # The comparison is printed already, so a failure changes nothing.
     with suppress(Failure):
-        for line in unshown_lines(app.client.call(ITEM.of(changes.item), ShowOptions(fetch=False))):
+        for line in conflict_lines(app.client.call(ITEM.of(changes.item), ShowOptions(fetch=False))):
             app.note(line)
 
 
-def _since(app: App, item: str, *, approved: bool) -> None:
+def _print_changes_since_sign_off(app: App, item: str, *, approved: bool) -> None:
     with StatusLine("fetching", enabled=not app.json):
-        changes = app.answer(CHANGES_SINCE.of(item), SinceRequest(approved))
-    print_lines([f"{bold(changes.signature.text.words)} → the present text", *diff_lines(changes.diff)])
+        changes = app.call_for_result(CHANGES_SINCE.of(item), SinceRequest(approved))
+    print_paged([f"{bold(changes.signature.text.words)} → the present text", *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")
-    note_shown(app, changes.item, changes.shown, changes.signature.text.versions)
+    record_shown_text(app, changes.item, changes.shown, changes.signature.text.versions)
 
 
-def _called(version: Version) -> str:
+def _describe_version(version: Version) -> str:
     author = author_name(version.author, version.author_name, claimed=version.author_claimed, own=version.own)
-    return f"{bold(f'version {version.number}')} by {author}, {moment(version.time)}"
+    return f"{bold(f'version {version.number}')} by {author}, {format_time(version.time)}"

@@ -8,11 +8,11 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.diagnosis import daemon, machine
 from pkn_cli.diagnosis.finding import Finding
-from pkn_cli.failures import AlreadyTold, Failure, NotRunning
-from pkn_cli.output.advised import typed
+from pkn_cli.failures import Failure, NotRunning, ReportedFailure
 from pkn_cli.output.alerts import print_alert
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
@@ -30,61 +30,61 @@ def doctor(app: App) -> None:
     The command checks your daemon, its version and database, the disk, keys, clock, network, announcements
     and firewall, and lists all present troubles. It changes nothing.
     """
-    findings = list(_findings(app))
+    findings = list(_run_checks(app))
     # The daemon's own alert, which has a time, takes the place of the check of that name.
-    alerted = {finding.check for finding in findings if finding.since and finding.next}
-    findings = [finding for finding in findings if finding.since or finding.check not in alerted]
-    faults = [finding for finding in findings if finding.next]
+    alerted_checks = {finding.check for finding in findings if finding.since and finding.next_step}
+    findings = [finding for finding in findings if finding.since or finding.check not in alerted_checks]
+    faults = [finding for finding in findings if finding.next_step]
     if app.json:
         checks = [
-            {"check": finding.check, "ok": not finding.next, "found": finding.found}
-            | {"next": finding.next or None, "hint": finding.hint or None, "since": finding.since}
+            {"check": finding.check, "ok": not finding.next_step, "found": finding.message}
+            | {"next": finding.next_step or None, "hint": finding.hint or None, "since": finding.since}
             for finding in findings
         ]
         app.print_json({"ok": not faults, "checks": checks})
     else:
-        notes = [finding for finding in findings if not finding.next and (finding.hint or finding.since)]
-        sound = [finding for finding in findings if finding not in notes + faults]
-        print_fields([(finding.check, sanitized(finding.found)) for finding in sound])
+        notes = [finding for finding in findings if not finding.next_step and (finding.hint or finding.since)]
+        passed = [finding for finding in findings if finding not in notes + faults]
+        print_fields([(finding.check, sanitized(finding.message)) for finding in passed])
         for note in notes:
-            print_alert(app, f"{note.check} (no fault)", note.found, note.hint, note.since)
+            print_alert(app, f"{note.check} (no fault)", note.message, note.hint, note.since)
         for fault in faults:
-            print_alert(app, fault.check, fault.found, fault.next, fault.since)
+            print_alert(app, fault.check, fault.message, fault.next_step, fault.since)
         if not faults:
             app.say()
             app.say("No fault found.")
     if faults:
-        raise AlreadyTold(f"{count(len(faults), 'fault')} found")
+        raise ReportedFailure(f"{count(len(faults), 'fault')} found")
 
 
-def _findings(app: App) -> Iterator[Finding]:
+def _run_checks(app: App) -> Iterator[Finding]:
     if not app.home.is_dir():
         yield Finding("home", f"there is none in {app.home}", typed("up"))
         return
     try:
         status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
-        yield from daemon.state(status)
-        for alert in _alerts(app):
+        yield from daemon.check_state(status)
+        for alert in _fetch_alerts(app):
             yield Finding(alert.code, alert.text, alert.next, alert.hint, alert.since)
         if status.clock_off_s is None:
-            yield machine.clock(app.home)
+            yield machine.check_clock(app.home)
         if status.removed:
-            yield daemon.removal()
+            yield daemon.explain_removal()
         else:
-            yield from daemon.network(_peers(app))
+            yield from daemon.check_network(_fetch_peers(app))
     except NotRunning as failure:
-        yield machine.stopped(app.home, failure)
-        yield machine.clock(app.home)
+        yield machine.explain_not_running(app.home, failure)
+        yield machine.check_clock(app.home)
     except Failure as failure:
         yield Finding("daemon", failure.message, failure.hint or f"{typed('log')} says more")
-    yield machine.disk(app.home)
-    yield machine.keys(app.home)
-    yield machine.service(app.home)
-    yield machine.editor()
+    yield machine.check_disk(app.home)
+    yield machine.check_keys(app.home)
+    yield machine.check_service(app.home)
+    yield machine.check_editor()
 
 
-def _peers(app: App) -> Peers:
+def _fetch_peers(app: App) -> Peers:
     try:
         return app.client.call(NETWORK)
     except Failure as failure:
@@ -93,7 +93,7 @@ def _peers(app: App) -> Peers:
         raise
 
 
-def _alerts(app: App) -> tuple[Alert, ...]:
+def _fetch_alerts(app: App) -> tuple[Alert, ...]:
     try:
         return app.client.call(ALERTS).alerts
     except Failure as failure:

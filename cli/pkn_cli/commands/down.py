@@ -17,16 +17,16 @@ def down(app: App) -> None:
     what has reached no other person yet.
     """
     stopping = stop_daemon(app)
-    pid, waiting = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
+    pid, undelivered = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
     warnings = stopping.warnings if stopping else ()
     if app.json:
-        more = {"undelivered": [to_json(group) for group in waiting]} if waiting else {}
+        extra_fields = {"undelivered": [to_json(group) for group in undelivered]} if undelivered else {}
         app.print_json(
-            {"stopped": pid is not None, "pid": pid, **more}
+            {"stopped": pid is not None, "pid": pid, **extra_fields}
             | ({"warnings": list(warnings)} if warnings else {})
         )
     else:
         app.say("pknd is not running" if pid is None else "pknd has stopped")
-        note_undelivered(app, waiting, "your readers get these only while pkn runs")
+        note_undelivered(app, undelivered, "your readers get these only while pkn runs")
         for warning in warnings:
             app.note(warning)

@@ -9,20 +9,20 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.commands.ask import CONSENT
+from pkn_cli.commands.ask import ONWARD_CONSENT
 from pkn_cli.commands.move import move_item, move_options
-from pkn_cli.commenting import comment_named
+from pkn_cli.commenting import find_comment
 from pkn_cli.context import App
-from pkn_cli.drafts import discard
-from pkn_cli.editing import folder_of_files, source_given, with_whole_text
+from pkn_cli.drafts import discard_user_draft
+from pkn_cli.editing import attachment_base_folder, fetch_editable_item, resolve_source
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
-from pkn_cli.writing import text_from_editor, text_from_stdin
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.text_input import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
@@ -65,7 +65,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
-@click.option("--onward", is_flag=True, help=f"For your question: let its readers {CONSENT}.")
+@click.option("--onward", is_flag=True, help=f"For your question: let its readers {ONWARD_CONSENT}.")
 @click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
 @options.hidden(move_options)
 def edit(
@@ -84,7 +84,7 @@ def edit(
     message: str,
     onward: bool,
     discard_draft: bool,
-    **moving: Any,
+    **move_values: Any,
 ) -> None:
     """Edit the text, title or tags of an item, or a comment.
 
@@ -105,34 +105,37 @@ def edit(
 
     pkn move changes the folder or the readers.
     """
-    audience = moving["audience"]
-    is_moving = any(value not in (None, False) for name, value in moving.items() if name != "yes")
+    audience = move_values["audience"]
+    is_moving = any(value not in (None, False) for name, value in move_values.items() if name != "yes")
     if append is not None and (source or audience or discard_draft):
         raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
-    is_placed = any(moving[name] for name in ("before", "after", "first", "audience"))
-    has_change = any((source, append, title, tags, folder, is_placed, no_tags, lang, kind, suggest, onward))
+    has_placement = any(move_values[name] for name in ("before", "after", "first", "audience"))
+    has_change = any(
+        (source, append, title, tags, folder, has_placement, no_tags, lang, kind, suggest, onward)
+    )
     if correct is not None:
         if has_change or discard_draft:
             raise click.UsageError("--correct goes with no other change")
         app.say(
-            f"corrected in {count(app.answer(CORRECT.of(item), CorrectRequest(*correct)).places, 'place')}"
+            "corrected in "
+            f"{count(app.call_for_result(CORRECT.of(item), CorrectRequest(*correct)).places, 'place')}"
         )
         return
     if discard_draft:
         if has_change:
             raise click.UsageError("--discard-draft goes with no other change")
-        discard(app, item)
+        discard_user_draft(app, item)
         return
     if audience is not None:
         if source or tags or no_tags or lang or suggest or message or onward:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
-        move_item(app, item, folder=folder, title=title, kind=kind, **moving)
+        move_item(app, item, folder=folder, title=title, kind=kind, **move_values)
         return
     if message and not suggest:
         raise click.UsageError("--message needs --suggest")
     if tags and no_tags:
         raise click.UsageError("--tag and --no-tags cannot be used together")
-    path, text = source_given(source)
+    path, text = resolve_source(source)
     change = EditRequest(
         path=path,
         text=text,
@@ -152,28 +155,28 @@ def edit(
             f"a move goes with no other change: edit the item first, then use {typed('move')}"
         )
     if is_move and (is_folder or is_moving or folder is not None):
-        move_item(app, item, folder=folder, title=title, kind=None, **moving)
+        move_item(app, item, folder=folder, title=title, kind=None, **move_values)
         return
     if change == EditRequest():
-        item, change = _from_editor(app, item, suggest=suggest)
-    change = replace(change, suggest=suggest, message=message, files_in=folder_of_files(change))
+        item, change = _request_from_editor(app, item, suggest=suggest)
+    change = replace(change, suggest=suggest, message=message, files_in=attachment_base_folder(change))
     with StatusLine("publishing", enabled=not app.json):
         try:
             reply = app.client.json(EDIT.of(item), change)
         except Failure as failure:
-            plain = replace(change, base=None, files_in=None)
-            is_unknown = failure.is_unknown_key("files_in") or change.base is not None
-            if failure.code != ErrorCode.BAD_REQUEST or not is_unknown:
+            legacy_change = replace(change, base=None, files_in=None)
+            may_be_old_daemon = failure.is_unknown_key("files_in") or change.base is not None
+            if failure.code != ErrorCode.BAD_REQUEST or not may_be_old_daemon:
                 raise
-            reply = app.client.json(EDIT.of(item), plain)
-    print_published(app, app.result(Published, reply))
+            reply = app.client.json(EDIT.of(item), legacy_change)
+    print_published(app, app.read_result(Published, reply))
     if onward:
-        app.note(f"its readers may {CONSENT}")
+        app.note(f"its readers may {ONWARD_CONSENT}")
 
 
-def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
+def _request_from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
     """Let the user change a text. A refusal comes first, so that no writing is in vain."""
-    if (comment := comment_named(app, item)) is not None:
+    if (comment := find_comment(app, item)) is not None:
         if not comment.own or suggest:
             raise Failure(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")
         if comment.suggestion is not None:
@@ -181,7 +184,7 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "retract it, and make a new one"
             )
         return comment.id, EditRequest(text=text_from_editor(comment.text))
-    detail = with_whole_text(app, item, "edit").for_editor()
+    detail = fetch_editable_item(app, item, "edit").for_editor()
     if detail.editing == NOT_AT_ALL:
         raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its team")
     if detail.editing == BY_SUGGESTION and not suggest:
@@ -189,8 +192,8 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         problem = f"this {sanitized(detail.kind)} is not yours, and only {editors} can edit it"
         if detail.reader:
             problem = f"you are a reader in {sanitized(detail.audience)}, so you cannot edit it"
-        suggesting = typed("edit {} --suggest", item_ref(detail.item))
-        raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggesting}")
+        suggest_command = typed("edit {} --suggest", item_ref(detail.item))
+        raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggest_command}")
     # An admin decides on other people's items too, and may still prefer to suggest.
     is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own
     if detail.decides and is_own and suggest:

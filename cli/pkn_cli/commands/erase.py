@@ -35,7 +35,7 @@ erase_options = options.combined(
 @selection_options
 @erase_options
 @options.yes()
-def erase(app: App, what: tuple[str, ...], yes: bool, **given: Any) -> None:
+def erase(app: App, what: tuple[str, ...], yes: bool, **request_fields: Any) -> None:
     """Erase a team's items, versions or words for good.
 
     An admin erases anybody's item, version (ITEM@3) or comment, for all members. Other members erase only
@@ -44,4 +44,4 @@ def erase(app: App, what: tuple[str, ...], yes: bool, **given: Any) -> None:
     --words is for a password or a name that must go. The question shows each hit, also in your sections and
     drafts. --words - reads the words from standard input, which keeps them out of your shell's history.
     """
-    delete_items(app, what, RetractRequest(archive=False, **given), yes=yes)
+    delete_items(app, what, RetractRequest(archive=False, **request_fields), yes=yes)

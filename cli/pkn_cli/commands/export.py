@@ -13,16 +13,16 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.descriptors import path_for_daemon, writable_by_daemon
-from pkn_cli.failures import AlreadyTold
-from pkn_cli.feed_choice import choice_of, choice_options
-from pkn_cli.output.advised import typed
+from pkn_cli.descriptors import output_path_for_daemon, path_for_daemon
+from pkn_cli.failures import ReportedFailure
+from pkn_cli.feed_choice import feed_choice_options, parse_feed_choice
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.paths import short_path
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.saving import save
-from pkn_cli.work import run_work
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.saving import save_file
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control import sign_offs
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.exporting import (
@@ -42,10 +42,10 @@ from pkn_protocol.control.work import FileNote, Work
 _MAX_LISTED_FILES = 10
 
 
-def _selection(function: Callable[..., None]) -> Callable[..., None]:
+def _selection_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options that choose items."""
     everybody = click.option("--all", "everybody", is_flag=True, help="Include items by other people.")
-    return everybody(options.plain_filters()(function))
+    return everybody(options.item_filters()(function))
 
 
 @click.group("export")
@@ -63,11 +63,11 @@ def export() -> None:
     ],
 )
 @click.argument("folder", metavar="DIR", type=click.Path())
-@_selection
+@_selection_options
 @options.team("Export this team's whole wiki, as one tree.")
 @click.option("--section", "sections", metavar="NAME", multiple=True, help="With --team: this section too.")
 def export_markdown(
-    app: App, folder: str, circle: str | None, sections: tuple[str, ...], **chosen: Any
+    app: App, folder: str, circle: str | None, sections: tuple[str, ...], **selection: Any
 ) -> None:
     """Export items as Markdown files with attachments.
 
@@ -86,8 +86,8 @@ def export_markdown(
     """
     if sections and circle is None:
         raise click.UsageError("--section needs --team")
-    shape = partial(ExportRequest, circle=circle, sections=sections)
-    _export_folder(app, EXPORT_MARKDOWN, folder, shape=shape, **chosen)
+    make_request = partial(ExportRequest, circle=circle, sections=sections)
+    _export_folder(app, EXPORT_MARKDOWN, folder, make_request=make_request, **selection)
 
 
 @command(
@@ -96,10 +96,10 @@ def export_markdown(
     examples=["pkn export site ~/site", "pkn export site ~/site --title Garden --base https://example.org/"],
 )
 @click.argument("folder", metavar="DIR", type=click.Path())
-@_selection
+@_selection_options
 @click.option("--title", default="", help="Name of the site. Without it, your name.")
 @click.option("--base", default="", metavar="URL", help="Address where the site will lie, for its feed.")
-def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> None:
+def export_site(app: App, folder: str, title: str, base: str, **selection: Any) -> None:
     """Export your public items as a static web site.
 
     It has a page for each item, an index, tags, a feed and a search. Open DIR/index.html, or copy DIR to any
@@ -109,7 +109,7 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
     Export to the same folder again to bring it up to date. Pages keep their addresses.
     """
     if not _export_folder(
-        app, EXPORT_SITE, folder, shape=partial(SiteRequest, title=title, base=base), **chosen
+        app, EXPORT_SITE, folder, make_request=partial(SiteRequest, title=title, base=base), **selection
     ):
         app.note(f"a site has only public items; publish one with: {typed('publish FILE --to public')}")
 
@@ -123,7 +123,7 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
 @options.to(
     "to", type=click.Choice(["public", "trusted"]), help="With trusted: your items for trusted people too."
 )
-@_selection
+@_selection_options
 def export_bundle(
     app: App,
     path: str,
@@ -143,7 +143,7 @@ def export_bundle(
     machines of theirs that yours knows of. So import a bundle of theirs first, and trust them.
     """
     request = BundleRequest(
-        writable_by_daemon(path),
+        output_path_for_daemon(path),
         to=to,
         everybody=everybody,
         author=author,
@@ -151,7 +151,7 @@ def export_bundle(
         kind=None if kind is None else Kind(kind),
         since=since,
     )
-    reply = run_work(app, EXPORT_BUNDLE, request, "packing")
+    reply = run_with_progress(app, EXPORT_BUNDLE, request, "packing")
     summary = read(BundleWritten, reply)
     if app.json:
         app.print_json(reply)
@@ -162,7 +162,7 @@ def export_bundle(
         )
         if to is None:
             app.note("it has public items alone; --to trusted adds those for the people you trust")
-    _tell_of_earlier(app, summary.earlier)
+    _print_kept_earlier_file(app, summary.earlier)
     _finish_export(app, summary.missing)
 
 
@@ -176,9 +176,9 @@ def export_bundle(
     ],
 )
 @click.argument("file", type=click.Path())
-@choice_options
+@feed_choice_options
 @click.option("--base", default="", metavar="URL", help="Address of the folder where the feed will lie.")
-def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
+def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     """Export items as an Atom feed or a podcast, for a site of your own.
 
     Without options it has your newest public items, with their whole texts. Pictures, recordings and films
@@ -189,17 +189,19 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
 
     pkn feed serve gives a program on this machine a feed that is always up to date.
     """
-    path = writable_by_daemon(file)
+    path = output_path_for_daemon(file)
     base = f"{base.rstrip('/')}/" if base else ""
-    request = ExportFeedRequest(path, choice_of(**chosen), base)
-    reply = run_work(app, EXPORT_FEED, request, "exporting")
-    done = app.result(ExportedFeed, reply)
+    request = ExportFeedRequest(path, parse_feed_choice(**selection), base)
+    reply = run_with_progress(app, EXPORT_FEED, request, "exporting")
+    summary = app.read_result(ExportedFeed, reply)
     media = (
-        f", and {count(done.media, 'file')} in {sanitized(short_path(done.folder))}" if done.folder else ""
+        f", and {count(summary.media, 'file')} in {sanitized(short_path(summary.folder))}"
+        if summary.folder
+        else ""
     )
-    app.say(f"{count(done.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
-    _tell_of_earlier(app, done.earlier)
-    for title in done.missing:
+    app.say(f"{count(summary.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
+    _print_kept_earlier_file(app, summary.earlier)
+    for title in summary.missing:
         app.note(f"the content of '{title}' is missing: no connected machine has it")
 
 
@@ -227,16 +229,20 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
         raise click.UsageError("--request needs a FILE that ends in .csv")
     with StatusLine("exporting", enabled=not app.json):
         if is_table:
-            made = app.client.call(sign_offs.TABLE.of(item), sign_offs.RequestChoice(request))
+            exported = app.client.call(sign_offs.TABLE.of(item), sign_offs.RequestChoice(request))
         else:
-            made = app.client.call(sign_offs.PROOF.of(item))
-    save(file, [made.content.encode()])
+            exported = app.client.call(sign_offs.PROOF.of(item))
+    save_file(file, [exported.content.encode()])
     if app.json:
-        app.print_json(to_json(replace(made, name=file, content="")))
+        app.print_json(to_json(replace(exported, name=file, content="")))
         return
-    text = "" if made.text is None else f" on {made.text.words}"
-    app.say(f"{sanitized(file)}  {sign_offs.tally(made.signatures, made.approvals)}{text}")
-    for note in (*(f"pkn: {one}" for one in made.warnings), made.reveals, sign_offs.CLAIMED_TIMES):
+    text = "" if exported.text is None else f" on {exported.text.words}"
+    app.say(f"{sanitized(file)}  {sign_offs.tally(exported.signatures, exported.approvals)}{text}")
+    for note in (
+        *(f"pkn: {warning}" for warning in exported.warnings),
+        exported.reveals,
+        sign_offs.CLAIMED_TIMES,
+    ):
         app.note(note)
 
 
@@ -250,16 +256,16 @@ def _export_folder(
     tags: tuple[str, ...],
     kind: str | None,
     since: int | None,
-    shape: Callable[..., ExportRequest] = ExportRequest,
+    make_request: Callable[..., ExportRequest] = ExportRequest,
 ) -> int:
     """Export to a folder, print the summary, and return the number of items.
 
     Raises:
-        AlreadyTold: some files were not written.
+        ReportedFailure: some files were not written.
     """
-    path = path_for_daemon(folder, otherwise="name a folder")
-    request = shape(path, everybody, author, tags, None if kind is None else Kind(kind), since)
-    reply = run_work(app, route, request, "exporting")
+    path = path_for_daemon(folder, hint="name a folder")
+    request = make_request(path, everybody, author, tags, None if kind is None else Kind(kind), since)
+    reply = run_with_progress(app, route, request, "exporting")
     summary = read(ExportSummary, reply)
     if app.json:
         app.print_json(reply)
@@ -269,8 +275,8 @@ def _export_folder(
             f"{count(summary.items, 'item')} in {sanitized(folder)}: {summary.written} written, "
             f"{summary.unchanged} unchanged{removed}"
         )
-    _name(app, summary.last_copies)
-    _name(app, summary.notes)
+    _print_file_notes(app, summary.last_copies)
+    _print_file_notes(app, summary.notes)
     _finish_export(app, [*summary.kept, *summary.missing])
     return summary.items
 
@@ -279,21 +285,23 @@ def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
     """Name what is not in an export.
 
     Raises:
-        AlreadyTold: there is something.
+        ReportedFailure: there is something.
     """
-    _name(app, left_out)
+    _print_file_notes(app, left_out)
     if left_out:
-        raise AlreadyTold(f"{count(len(left_out), 'item')} could not be exported", "export again after that")
+        raise ReportedFailure(
+            f"{count(len(left_out), 'item')} could not be exported", "export again after that"
+        )
 
 
-def _tell_of_earlier(app: App, path: str | None) -> None:
+def _print_kept_earlier_file(app: App, path: str | None) -> None:
     if path is not None:
         app.note(f"the earlier file may have what this machine lacks, so it is kept as {path}")
 
 
-def _name(app: App, files: Sequence[FileNote]) -> None:
-    for one in files[:_MAX_LISTED_FILES]:
-        app.note(f"pkn: {one.path}: {one.note}")
+def _print_file_notes(app: App, files: Sequence[FileNote]) -> None:
+    for file in files[:_MAX_LISTED_FILES]:
+        app.note(f"pkn: {file.path}: {file.note}")
     if len(files) > _MAX_LISTED_FILES:
         app.note(f"pkn: and {len(files) - _MAX_LISTED_FILES} more like this")
 

@@ -12,19 +12,19 @@ import click
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
-from pkn_cli.descriptors import is_descriptor, readable_by_daemon
-from pkn_cli.failures import AlreadyTold, no_file
-from pkn_cli.feed_choice import choice_of, choice_options
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.advised import typed
+from pkn_cli.descriptors import input_path_for_daemon, is_descriptor
+from pkn_cli.failures import ReportedFailure, missing_file_failure
+from pkn_cli.feed_choice import feed_choice_options, parse_feed_choice
+from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import age_of, title_of
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import accent, bold, columns
-from pkn_cli.saving import save
-from pkn_cli.work import run_work
+from pkn_cli.output.terminal import accent, bold, terminal_width
+from pkn_cli.saving import save_file
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.feeds import (
     ADD_FEED,
     DOWNLOAD,
@@ -51,22 +51,22 @@ from pkn_protocol.control.feeds import (
     SeenEntries,
 )
 
-_LIST_ENDINGS = (".opml", ".xml")
-_TIME = re.compile(r"([0-9]{1,5})(m|h|d)")
-_UNITS = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
+_OPML_SUFFIXES = (".opml", ".xml")
+_DURATION = re.compile(r"([0-9]{1,5})(m|h|d)")
+_MS_PER_UNIT = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _MAX_LISTED_PROBLEMS = 10
 
 
-class _Time(click.ParamType[int]):
+class _DurationType(click.ParamType[int]):
     """Time such as 30m, 4h or 1d, in milliseconds."""
 
     name = "time"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        found = _TIME.fullmatch(str(value))
-        if found is None:
+        match = _DURATION.fullmatch(str(value))
+        if match is None:
             self.fail(f"{value!r} is no time; write 30m, 4h or 1d", param, ctx)
-        return int(found[1]) * _UNITS[found[2]]
+        return int(match[1]) * _MS_PER_UNIT[match[2]]
 
 
 @click.group("feed", cls=DefaultGroup, default="list")
@@ -84,7 +84,9 @@ def feed() -> None:
 )
 @click.argument("sources", nargs=-1, required=True, metavar="URL|FILE.opml...")
 @click.option("-t", "--tag", "tags", multiple=True, metavar="TAG", help="Tag all entries; repeatable.")
-@click.option("--every", type=_Time(), metavar="TIME", help="Time between two looks, such as 30m, 4h or 1d.")
+@click.option(
+    "--every", type=_DurationType(), metavar="TIME", help="Time between two looks, such as 30m, 4h or 1d."
+)
 def add(app: App, sources: tuple[str, ...], tags: tuple[str, ...], every: int | None) -> None:
     """Follow feeds.
 
@@ -94,34 +96,35 @@ def add(app: App, sources: tuple[str, ...], tags: tuple[str, ...], every: int | 
     Your daemon then looks at each feed every hour (setting feed_hours). The site sees your IP address and the
     times.
     """
-    replies = [_add(app, source, tags, every) for source in sources]
+    replies = [_add_source(app, source, tags, every) for source in sources]
     if app.json:
         app.print_json(replies[0] if len(replies) == 1 else replies)
 
 
-def _add(app: App, source: str, tags: tuple[str, ...], every: int | None) -> object:
+def _add_source(app: App, source: str, tags: tuple[str, ...], every: int | None) -> object:
     if _is_file(source):
-        request = AddFeedRequest(path=readable_by_daemon(source), tags=tags, every=every)
+        request = AddFeedRequest(path=input_path_for_daemon(source), tags=tags, every=every)
     else:
         request = AddFeedRequest(address=source, tags=tags, every=every)
     reply = app.client.json(ADD_FEED, request)
     if not app.json:
-        print_added(app, read(AddedFeeds, reply), is_list=request.path is not None)
+        print_added_feeds(app, read(AddedFeeds, reply), is_list=request.path is not None)
     return reply
 
 
-def print_added(app: App, added: AddedFeeds, *, is_list: bool) -> None:
+def print_added_feeds(app: App, added: AddedFeeds, *, is_list: bool) -> None:
     """Print which feeds are new."""
     if is_list:
         known = f", {len(added.known)} known already" if added.known else ""
         app.say(f"{count(len(added.added), 'feed')} added{known}; the entries arrive within minutes")
     else:
-        for one in added.added:
+        for subscription in added.added:
             app.say(
-                f"{sanitized(one.title)} is feed {one.number}; {count(added.entries, 'entry', 'entries')}"
+                f"{sanitized(subscription.title)} is feed {subscription.number}; "
+                f"{count(added.entries, 'entry', 'entries')}"
             )
-        for one in added.known:
-            app.say(f"{sanitized(one.title)} is feed {one.number} already")
+        for subscription in added.known:
+            app.say(f"{sanitized(subscription.title)} is feed {subscription.number} already")
     if added.older:
         app.note(f"pkn takes only the newest, and left out {count(added.older, 'entry', 'entries')}")
     for address in added.refused[:_MAX_LISTED_PROBLEMS]:
@@ -133,8 +136,8 @@ def _is_file(source: str) -> bool:
         return False
     if is_descriptor(source) or os.path.isfile(source):  # noqa: PTH113
         return True
-    if source.endswith(_LIST_ENDINGS) and "/" not in source:
-        raise no_file(source)
+    if source.endswith(_OPML_SUFFIXES) and "/" not in source:
+        raise missing_file_failure(source)
     return False
 
 
@@ -145,26 +148,28 @@ def _is_file(source: str) -> bool:
 )
 def list_feeds(app: App) -> None:
     """List your feeds."""
-    found = app.answer(FEEDS).feeds
-    if not found:
+    subscriptions = app.call_for_result(FEEDS).feeds
+    if not subscriptions:
         app.note(f"you follow no feed; to follow one: {typed('feed add URL')}")
         return
     print_table(
         ["feed", "title", "entries", "looked", "next", "problem"],
         [
             [
-                one.number,
-                one.title,
-                f"{one.entries}, {one.unread} unread" if one.unread and columns() else one.entries,
-                "" if one.looked is None else ago(one.looked),
-                "never" if one.next is None else ago(one.next),
-                _problem(one),
+                subscription.number,
+                subscription.title,
+                f"{subscription.entries}, {subscription.unread} unread"
+                if subscription.unread and terminal_width()
+                else subscription.entries,
+                "" if subscription.looked is None else ago(subscription.looked),
+                "never" if subscription.next is None else ago(subscription.next),
+                _describe_problem(subscription),
             ]
-            for one in found
+            for subscription in subscriptions
         ],
         flexible=1,
-        soft=(5,),
-        spare=(3, 4),
+        shrinkable=(5,),
+        droppable=(3, 4),
     )
 
 
@@ -188,39 +193,43 @@ def read_entries(app: App, feed: str | None, unread: bool, limit: int, peek: boo
     """
     if peek and mark_all:
         raise click.UsageError("--peek and --mark-all cannot be used together")
-    found = read(Entries, reply := app.client.json(ENTRIES, EntryFilter(feed, unread, limit)))
+    page = read(Entries, reply := app.client.json(ENTRIES, EntryFilter(feed, unread, limit)))
     if app.json:
         app.print_json(reply)
-    elif found.entries:
+    elif page.entries:
         rows = [
             [
-                item_ref(one.item.item),
-                "unread" * one.unread,
-                one.item.title,
-                one.item.feed,
-                age_of(one.item),
-                one.enclosures or "",
+                item_ref(entry.item.item),
+                "unread" * entry.unread,
+                entry.item.title,
+                entry.item.feed,
+                age_of(entry.item),
+                entry.enclosures or "",
             ]
-            for one in found.entries
+            for entry in page.entries
         ]
-        numbered = remember_items(app.home, [one.item.item for one in found.entries])
+        numbered = remember_items(app.home, [entry.item.item for entry in page.entries])
         headers = ["item", "state", "title", "feed", "date", "files"]
-        print_table(headers, rows, flexible=2, soft=(3,), spare=(5,), numbered=numbered)
+        print_table(headers, rows, flexible=2, shrinkable=(3,), droppable=(5,), numbered=numbered)
     else:
         app.note(f"there are no {'unread ' * unread}entries")
-    shown = tuple(one.item.item for one in found.entries if one.unread)
-    if mark_all or (shown and not peek):
-        app.client.json(MARK_ENTRIES, SeenEntries(feed, None if mark_all else shown))
-    if (more := found.total - len(found.entries)) and not (mark_all or app.json):
+    seen_ids = tuple(entry.item.item for entry in page.entries if entry.unread)
+    if mark_all or (seen_ids and not peek):
+        app.client.json(MARK_ENTRIES, SeenEntries(feed, None if mark_all else seen_ids))
+    if (more := page.total - len(page.entries)) and not (mark_all or app.json):
         app.note(
-            f"{more:,} more, {found.unread - len(shown):,} of them unread; --unread or --limit N shows them"
+            f"{more:,} more, {page.unread - len(seen_ids):,} of them unread; --unread or --limit N shows them"
         )
 
 
-def _problem(one: Feed) -> str:
-    if one.problem is None:
+def _describe_problem(subscription: Feed) -> str:
+    if subscription.problem is None:
         return ""
-    return one.problem if one.failures < 2 else f"{one.problem} ({one.failures} times)"
+    return (
+        subscription.problem
+        if subscription.failures < 2
+        else f"{subscription.problem} ({subscription.failures} times)"
+    )
 
 
 @feed.command(
@@ -235,19 +244,19 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
     FEED is a number of pkn feed list, an address, or a part of a title. A site that has asked for a pause is
     left alone until then, and so is a feed that failed five times within its last hour.
     """
-    reply = run_work(app, REFRESH_FEEDS, RefreshFeedsRequest(feeds), "looking at feeds")
-    done = read(RefreshedFeeds, reply)
+    reply = run_with_progress(app, REFRESH_FEEDS, RefreshFeedsRequest(feeds), "looking at feeds")
+    summary = read(RefreshedFeeds, reply)
     if app.json:
         app.print_json(reply)
     else:
-        changed = f", {done.changed} changed" if done.changed else ""
-        app.say(f"{count(done.feeds, 'feed')}: {count(done.new, 'new entry', 'new entries')}{changed}")
-        for one in done.waiting[:_MAX_LISTED_PROBLEMS]:
-            app.note(f"{one.title} was left alone: {one.problem}")
-        for one in done.failed[:_MAX_LISTED_PROBLEMS]:
-            app.note(f"{one.title}: {one.problem}")
-    if done.failed:
-        raise AlreadyTold(f"{count(len(done.failed), 'feed')} failed", typed("feed list"))
+        changed = f", {summary.changed} changed" if summary.changed else ""
+        app.say(f"{count(summary.feeds, 'feed')}: {count(summary.new, 'new entry', 'new entries')}{changed}")
+        for problem in summary.waiting[:_MAX_LISTED_PROBLEMS]:
+            app.note(f"{problem.title} was left alone: {problem.problem}")
+        for problem in summary.failed[:_MAX_LISTED_PROBLEMS]:
+            app.note(f"{problem.title}: {problem.problem}")
+    if summary.failed:
+        raise ReportedFailure(f"{count(len(summary.failed), 'feed')} failed", typed("feed list"))
 
 
 @feed.command(
@@ -263,9 +272,11 @@ def remove(app: App, feed: str, entries: bool) -> None:
     Without --entries its entries stay until they expire. Those that you tagged, rated, commented on or edited
     always stay.
     """
-    gone = app.answer(REMOVE_FEED.of(feed), FeedRemoval(entries))
-    with_them = f", with {count(gone.retracted, 'entry', 'entries')}" if gone.retracted else ""
-    app.say(f"{sanitized(gone.feed.title)} is removed{with_them}; it was at {sanitized(gone.feed.url)}")
+    removed = app.call_for_result(REMOVE_FEED.of(feed), FeedRemoval(entries))
+    entries_clause = f", with {count(removed.retracted, 'entry', 'entries')}" if removed.retracted else ""
+    app.say(
+        f"{sanitized(removed.feed.title)} is removed{entries_clause}; it was at {sanitized(removed.feed.url)}"
+    )
 
 
 @feed.command(
@@ -279,11 +290,11 @@ def export(app: App, file: str | None) -> None:
 
     Other readers of feeds import it, and so does pkn feed add.
     """
-    opml = app.answer(FEEDS_AS_OPML).opml
+    opml = app.call_for_result(FEEDS_AS_OPML).opml
     if file is None:
         click.echo(opml, nl=False)
         return
-    save(file, [opml.encode()])
+    save_file(file, [opml.encode()])
     app.say(sanitized(str(Path(file))))
 
 
@@ -292,10 +303,10 @@ def export(app: App, file: str | None) -> None:
     prints="the address of the feed; with --list, a table of served feeds.",
     examples=["pkn feed serve", "pkn feed serve --tag physics --to trusted", "pkn feed serve --stop 2"],
 )
-@choice_options
+@feed_choice_options
 @click.option("--list", "listing", is_flag=True, help="List the feeds that are served.")
 @click.option("--stop", type=int, metavar="N", help="Stop serving feed N of that list, for good.")
-def serve(app: App, listing: bool, stop: int | None, **chosen: Any) -> None:
+def serve(app: App, listing: bool, stop: int | None, **selection: Any) -> None:
     """Serve your items as a feed to programs on this machine.
 
     A reader of feeds or a podcast player follows the address. It works whenever your daemon runs, on this
@@ -303,28 +314,28 @@ def serve(app: App, listing: bool, stop: int | None, **chosen: Any) -> None:
     the feed. It is Atom, or with --podcast RSS 2.0, which Apple's player needs.
     """
     if listing:
-        _list_served(app)
+        _list_served_feeds(app)
     elif stop is not None:
-        app.say(f"feed {app.answer(STOP_FEED.of(stop)).number} is no longer served")
+        app.say(f"feed {app.call_for_result(STOP_FEED.of(stop)).number} is no longer served")
     else:
-        app.say(app.answer(SERVE_FEED, choice_of(**chosen)).address)
+        app.say(app.call_for_result(SERVE_FEED, parse_feed_choice(**selection)).address)
 
 
-def _list_served(app: App) -> None:
-    found = app.answer(SERVED_FEEDS).feeds
-    if not found:
+def _list_served_feeds(app: App) -> None:
+    served_feeds = app.call_for_result(SERVED_FEEDS).feeds
+    if not served_feeds:
         app.note(f"no feed is served; to serve your public items: {typed('feed serve')}")
         return
     print_table(
         ["feed", "items", "address"],
-        [[one.number, _described(one.choice), one.address] for one in found],
+        [[served.number, _choice_as_options(served.choice), served.address] for served in served_feeds],
         flexible=1,
     )
 
 
-def _described(choice: FeedChoice) -> str:
+def _choice_as_options(choice: FeedChoice) -> str:
     """Write a choice of items as the options that make it."""
-    given = [
+    arguments = [
         *(f"--tag {tag}" for tag in choice.tags),
         *([f"--author {choice.author}"] if choice.author else []),
         *([f"--kind {choice.kind}"] if choice.kind else []),
@@ -333,7 +344,7 @@ def _described(choice: FeedChoice) -> str:
         *(["--podcast"] if choice.podcast else []),
         *([f"--to {choice.audience}"] if choice.audience != "public" else []),
     ]
-    return " ".join(given) or "your public items"
+    return " ".join(arguments) or "your public items"
 
 
 @feed.command(
@@ -351,10 +362,15 @@ def get(app: App, item: str, number: int, transcript: bool) -> None:
     a file of it. The entry's transcript comes too, if the feed has one. A download that broke off goes on.
     """
     request = DownloadRequest(item, number, transcript)
-    reply = run_work(app, DOWNLOAD, request, "downloading", hint="repeat the command to go on", in_bytes=True)
-    done = app.result(Download, reply)
-    app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
-    for warning in done.warnings:
+    reply = run_with_progress(
+        app, DOWNLOAD, request, "downloading", hint="repeat the command to go on", in_bytes=True
+    )
+    download = app.read_result(Download, reply)
+    app.say(
+        f"{accent(item_ref(download.item))}  {bold(title_of(download.title))}  "
+        f"({size(download.size)}, private)"
+    )
+    for warning in download.warnings:
         app.note(sanitized(warning))
-    act, command = ("read", "show") if transcript else ("play", "open")
-    app.note(f"to {act} it: {typed('{} {}', command, item_ref(done.item))}")
+    verb, command = ("read", "show") if transcript else ("play", "open")
+    app.note(f"to {verb} it: {typed('{} {}', command, item_ref(download.item))}")

@@ -11,27 +11,27 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.commands.import_ import (
-    absolute_path,
-    ask,
     ask_to_share,
-    finish,
+    confirm_import,
+    print_failed_files,
+    print_file_notes,
+    print_ignored_files,
+    report_import,
+    resolve_import_path,
     run_import,
-    run_widening,
-    say_left_out,
-    say_more,
-    show_failed,
+    run_with_widen_fallback,
     show_plan,
 )
 from pkn_cli.context import App
-from pkn_cli.continuing import ask_to_continue, continue_option
+from pkn_cli.continued_items import ask_to_continue, continue_option
 from pkn_cli.failures import Failure
-from pkn_cli.folder_names import ask_about_names, into_option, names_option
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import count, span
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.folder_names import ask_to_show_folder_names, folder_names_option, target_folder_option
+from pkn_cli.output.amounts import count, format_duration
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.work import run_work
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import (
@@ -71,8 +71,8 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
     type=click.Choice(["page", "note"]),
     help="Make the notes pages, which their readers can edit; or new files notes again.",
 )
-@into_option
-@names_option
+@target_folder_option
+@folder_names_option
 @continue_option
 @click.option(
     "--share-kept", is_flag=True, help="Share the files that were kept back, and wait for your yes."
@@ -111,29 +111,33 @@ def follow(
     Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
     only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
-    is_placed = into is not None or folder_names is not None or continues
+    has_placement = into is not None or folder_names is not None or continues
     if folder is None:
-        if is_placed or kind or audience is not None or rest is not None or dry_run or share_kept:
+        if has_placement or kind or audience is not None or rest is not None or dry_run or share_kept:
             raise click.UsageError("name the folder to follow")
         _show_folders(app)
         return
-    path = absolute_path(folder)
+    path = resolve_import_path(folder)
     if share_kept:
-        if is_placed or kind or audience is not None or rest is not None or dry_run:
+        if has_placement or kind or audience is not None or rest is not None or dry_run:
             raise click.UsageError("--share-kept takes no option but --yes")
-        _share_kept(app, path, yes=yes)
+        _share_kept_back_files(app, path, yes=yes)
         return
     if (
         audience is None
         and rest is None
-        and not (dry_run or is_placed or kind)
-        and (known := _followed(app, path)) is not None
+        and not (dry_run or has_placement or kind)
+        and (followed := _find_followed_folder(app, path)) is not None
     ):
-        _show_folder(app, known)
+        _show_folder(app, followed)
         return
     pages = None if kind is None else kind == "page"
-    as_pages = pages if pages is not None else (known := _followed(app, path)) is not None and known.pages
-    planning = ImportRequest(
+    as_pages = (
+        pages
+        if pages is not None
+        else (followed := _find_followed_folder(app, path)) is not None and followed.pages
+    )
+    plan_request = ImportRequest(
         (path,),
         audience,
         dry_run=True,
@@ -144,24 +148,24 @@ def follow(
         continues=continues,
         as_followed=True,
     )
-    asking = not yes and can_ask()
-    if dry_run or asking:
-        reply = run_import(app, planning, "counting")
-        planned = read(ImportSummary, reply)
-        if planned.unasked and not dry_run:
-            folder_names = ask_about_names(path)
-            planning = replace(planning, folder_names=folder_names)
-            planned = read(ImportSummary, run_import(app, planning, "counting"))
-        if planned.unconfirmed and not dry_run and (continues := ask_to_continue(planned)):
-            planned = read(ImportSummary, run_import(app, replace(planning, continues=True), "counting"))
-        show_plan(app, planned, (path,), pages=as_pages)
+    should_ask = not yes and can_ask()
+    if dry_run or should_ask:
+        reply = run_import(app, plan_request, "counting")
+        plan = read(ImportSummary, reply)
+        if plan.unasked and not dry_run:
+            folder_names = ask_to_show_folder_names(path)
+            plan_request = replace(plan_request, folder_names=folder_names)
+            plan = read(ImportSummary, run_import(app, plan_request, "counting"))
+        if plan.unconfirmed and not dry_run and (continues := ask_to_continue(plan)):
+            plan = read(ImportSummary, run_import(app, replace(plan_request, continues=True), "counting"))
+        show_plan(app, plan, (path,), pages=as_pages)
         if dry_run:
-            finish(app, reply, "to import", named=True)
+            report_import(app, reply, "to import", plan_was_shown=True)
             return
-        if planned.imported or planned.moved or planned.continued:
-            ask(planned, "Import, and publish later changes?")
-            yes = any(one.widened for one in planned.left)
-    reply = run_widening(
+        if plan.imported or plan.moved or plan.continued:
+            confirm_import(plan, "Import, and publish later changes?")
+            yes = any(earlier_item.widened for earlier_item in plan.left)
+    reply = run_with_widen_fallback(
         app,
         FOLLOW,
         FollowRequest(
@@ -176,56 +180,68 @@ def follow(
         ),
         "importing",
     )
-    known = _followed(app, path)
-    if known is not None:
+    followed = _find_followed_folder(app, path)
+    if followed is not None:
         app.note(
-            f"following {known.path}: changes go to {_readers(known.audience)} after "
-            f"{count(round(known.rest_s), 'second')} of rest"
+            f"following {followed.path}: changes go to {_describe_audience(followed.audience)} after "
+            f"{count(round(followed.rest_s), 'second')} of rest"
         )
-        _say_step(app, known)
-    finish(app, reply, "imported", named=asking, asking=asking)
+        _print_share_hint(app, followed)
+    report_import(app, reply, "imported", plan_was_shown=should_ask, should_ask=should_ask)
 
 
-def _share_kept(app: App, path: str, *, yes: bool) -> None:
+def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
     """Share the files that wait. The request names them, so that a later one is not among them."""
-    if (folder := _followed(app, path)) is None:
+    if (folder := _find_followed_folder(app, path)) is None:
         raise Failure(
             ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
         )
     if folder.kept_back and not yes and can_ask():
-        app.note(f"these would go to {_readers(folder.audience)}:")
+        app.note(f"these would go to {_describe_audience(folder.audience)}:")
         if not ask_to_share(folder.kept_back):
             raise Failure(ErrorCode.UNCONFIRMED, "nothing was shared")
     request = ShareKeptRequest(folder.path, tuple(file.path for file in folder.kept_back))
-    finish(app, run_work(app, SHARE_KEPT, request, "sharing"), "imported", named=True)
+    report_import(
+        app, run_with_progress(app, SHARE_KEPT, request, "sharing"), "imported", plan_was_shown=True
+    )
 
 
-def _say_step(app: App, folder: FollowedFolder) -> None:
+def _print_share_hint(app: App, folder: FollowedFolder) -> None:
     if folder.kept_back:
-        step = typed("follow {} --share-kept", folder.path)
-        app.note(sanitized(f"pkn: to share all that waits for your yes: {step}"))
+        share_command = typed("follow {} --share-kept", folder.path)
+        app.note(sanitized(f"pkn: to share all that waits for your yes: {share_command}"))
 
 
-def _followed(app: App, path: str) -> FollowedFolder | None:
+def _find_followed_folder(app: App, path: str) -> FollowedFolder | None:
     """Return a followed folder by its path; None if it is not followed."""
     import os
 
-    found = app.client.call(FOLDERS).folders
-    return next((one for one in found if one.path in (path, os.path.realpath(path))), None)
+    folders = app.client.call(FOLDERS).folders
+    return next((folder for folder in folders if folder.path in (path, os.path.realpath(path))), None)
 
 
 def _show_folders(app: App) -> None:
     """Print all followed folders."""
-    found = app.answer(FOLDERS).folders
-    if not found:
+    folders = app.call_for_result(FOLDERS).folders
+    if not folders:
         app.note(f"no folder is followed; to follow one: {typed('follow FOLDER')}")
         return
     print_table(
         ["folder", "to", "rest", "files", "waiting", "state"],
-        [[one.path, one.audience, span(one.rest_s), one.files, one.waiting, _state(one)] for one in found],
+        [
+            [
+                folder.path,
+                folder.audience,
+                format_duration(folder.rest_s),
+                folder.files,
+                folder.waiting,
+                _describe_state(folder),
+            ]
+            for folder in folders
+        ],
         flexible=5,
     )
-    _say_files(app, found)
+    _print_file_problems(app, folders)
 
 
 def _show_folder(app: App, folder: FollowedFolder) -> None:
@@ -236,45 +252,48 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
     print_fields(
         [
             ("folder", sanitized(folder.path)),
-            ("state", sanitized(_state(folder))),
-            ("new files", f"to {_readers(folder.audience)}, after {span(folder.rest_s)} of rest"),
+            ("state", sanitized(_describe_state(folder))),
+            (
+                "new files",
+                f"to {_describe_audience(folder.audience)}, after {format_duration(folder.rest_s)} of rest",
+            ),
             ("kind", "pages, which their readers can edit" if folder.pages else ""),
             ("published", count(folder.files, "file")),
             ("waiting", count(folder.waiting, "file") if folder.waiting else ""),
             ("kept back", f"{len(folder.kept_back)}, until you say yes" if folder.kept_back else ""),
         ]
     )
-    _say_files(app, [folder])
-    say_left_out(app, folder.ignored)
+    _print_file_problems(app, [folder])
+    print_ignored_files(app, folder.ignored)
 
 
-def _readers(audience: str) -> str:
+def _describe_audience(audience: str) -> str:
     """Name the people of an audience."""
     return {"private": "you alone", "trusted": "the people you trust", "public": "everybody"}.get(
         audience, sanitized(audience)
     )
 
 
-def _state(folder: FollowedFolder) -> str:
+def _describe_state(folder: FollowedFolder) -> str:
     return f"{folder.state}: {folder.note}" if folder.note else folder.state
 
 
-def _say_files(app: App, folders: Sequence[FollowedFolder]) -> None:
+def _print_file_problems(app: App, folders: Sequence[FollowedFolder]) -> None:
     """Name files that failed, items of deleted files, and items that too many people have."""
-    failed = tuple(file for one in folders for file in one.failed)
+    failed = tuple(file for followed in folders for file in followed.failed)
     if failed:
-        show_failed(app, failed)
+        print_failed_files(app, failed)
     summary = ImportSummary(
         0,
         0,
         failed,
         {},
-        notes=tuple(note for one in folders for note in one.notes),
-        left=tuple(left for one in folders for left in one.left),
-        gone=tuple(file for one in folders for file in one.gone),
-        unasked=tuple(one.path for one in folders if one.unasked),
+        notes=tuple(note for followed in folders for note in followed.notes),
+        left=tuple(left for followed in folders for left in followed.left),
+        gone=tuple(file for followed in folders for file in followed.gone),
+        unasked=tuple(followed.path for followed in folders if followed.unasked),
         kept_back=tuple(file for followed in folders for file in followed.kept_back),
     )
-    say_more(app, summary, asking=False, verb="follow")
+    print_file_notes(app, summary, should_ask=False, verb="follow")
     for folder in folders:
-        _say_step(app, folder)
+        _print_share_hint(app, folder)

@@ -11,24 +11,24 @@ from pathlib import Path
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.client import Content
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.conflicts import conflict_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_cli.output.unshown import unshown_lines
-from pkn_cli.saving import mark_download, safe_name, save, save_new
+from pkn_cli.saving import mark_download, safe_name, save_file, save_new_file
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 from pkn_protocol.media_types import suffix_for
 
-_DEFAULT_SECONDS = 30.0
-_TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "application/toml"})
+_DEFAULT_TIMEOUT_SECONDS = 30.0
+_TEXT_MEDIA_TYPES = frozenset({"application/json", "application/xml", "application/yaml", "application/toml"})
 
 
 @command(
@@ -48,7 +48,7 @@ _TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "
     help="Write to FILE, completely or not at all.",
 )
 @click.option("--force", is_flag=True, help="Overwrite FILE.")
-@options.timeout("the first byte", _DEFAULT_SECONDS)
+@options.timeout("the first byte", _DEFAULT_TIMEOUT_SECONDS)
 def get(app: App, item: str, own_name: bool, output: str | None, force: bool, timeout: float) -> None:
     """Get the original content of an item.
 
@@ -67,39 +67,39 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
     if app.json and output is None and not own_name:
         raise click.UsageError("--json needs --save or -o FILE")
     if output is not None and not force:
-        _spare(item, output)
-    name = _own_name(app, item) if own_name else ""
+        _confirm_overwrite(item, output)
+    name = _item_file_name(app, item) if own_name else ""
     with (
-        StatusLine("fetching", enabled=not app.json) as line,
+        StatusLine("fetching", enabled=not app.json) as status_line,
         app.client.open(PAYLOAD.of(item), Wait(max(round(timeout * 1000), 1))) as content,
     ):
         if own_name:
-            output = save_new(name, line.watched(content.pieces(), content.size))
+            output = save_new_file(name, status_line.track_transfer(content.pieces(), content.size))
         elif output is not None:
-            save(output, line.watched(content.pieces(), content.size))
+            save_file(output, status_line.track_transfer(content.pieces(), content.size))
         elif is_terminal(sys.stdout):
-            line.close()
-            _to_terminal(item, content)
+            status_line.close()
+            _print_to_terminal(item, content)
         else:
-            sys.stdout.buffer.writelines(line.watched(content.pieces(), content.size))
+            sys.stdout.buffer.writelines(status_line.track_transfer(content.pieces(), content.size))
     if output is not None:
         mark_download(Path(output), app.note)
         if app.json:
             app.print_json({"path": output, "size": content.size, "media_type": content.media_type})
         else:
             app.say(f"{sanitized(output)}  {size(content.size)}")
-    _tell_of_versions(app, item)
+    _warn_of_missing_versions(app, item)
 
 
-def _tell_of_versions(app: App, item: str) -> None:
+def _warn_of_missing_versions(app: App, item: str) -> None:
     """Say if the content lacks a version. It is written already, so a failure changes nothing."""
     with suppress(Failure):
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
-        for line in unshown_lines(detail) if detail.id in detail.heads else ():
+        for line in conflict_lines(detail) if detail.id in detail.heads else ():
             app.note(line)
 
 
-def _own_name(app: App, item: str) -> str:
+def _item_file_name(app: App, item: str) -> str:
     """Return the name of the file that the item came from, else its title with the suffix of its type."""
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     if detail.name:
@@ -107,25 +107,27 @@ def _own_name(app: App, item: str) -> str:
     return safe_name(detail.title, suffix_for(detail.media_type or ""))
 
 
-def _spare(item: str, output: str) -> None:
+def _confirm_overwrite(item: str, output: str) -> None:
     """Ask before overwriting a file. A device or pipe has nothing to lose, and a folder is refused later."""
     if not os.path.isfile(output):  # noqa: PTH113
         return
     if can_ask():
         confirm(f"Overwrite {sanitized(output)}?", otherwise=f"{output} was not changed")
         return
-    again = typed("get {} -o {} --force", short_ref(item), output)
-    raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {again}")
+    force_command = typed("get {} -o {} --force", short_ref(item), output)
+    raise Failure(
+        "exists", f"{output} already exists", f"choose another name, or overwrite it with: {force_command}"
+    )
 
 
-def _to_terminal(item: str, content: Content) -> None:
-    if not (content.media_type.startswith("text/") or content.media_type in _TEXTS):
+def _print_to_terminal(item: str, content: Content) -> None:
+    if not (content.media_type.startswith("text/") or content.media_type in _TEXT_MEDIA_TYPES):
         raise Failure(
             "not-for-a-terminal",
             f"a terminal cannot show {content.media_type} ({size(content.size)})",
             f"write it to a file: {typed('get {} -o FILE', short_ref(item))}",
         )
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
-    for piece in content.pieces():
-        click.echo(sanitized(decoder.decode(piece), lines=True, prose=True), nl=False)
+    for chunk in content.pieces():
+        click.echo(sanitized(decoder.decode(chunk), lines=True, prose=True), nl=False)
     click.echo(sanitized(decoder.decode(b"", final=True), lines=True, prose=True))

@@ -5,25 +5,25 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import count, moment, size
-from pkn_cli.output.deliveries import note_deletions, with_deliveries
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import count, format_time, size
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.deliveries import add_undelivered_changes, note_deletions
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
-from pkn_cli.output.sign_offs import print_record
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.sign_offs import print_sign_off_record
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, columns
+from pkn_cli.output.terminal import can_ask, terminal_width
 from pkn_protocol.control.items import HISTORY, ITEM, MAX_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
 from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
 from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 
-_HIDDEN = {
+_HIDDEN_LABELS = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: by a person who may not edit it",
     "late": "hidden: it missed an erasure",
@@ -61,57 +61,65 @@ def history(
     if signed or request:
         if drop_old:
             raise click.UsageError("--signed and --drop-old cannot be used together")
-        print_record(app, app.answer(RECORD.of(item), RequestChoice(request)))
+        print_sign_off_record(app, app.call_for_result(RECORD.of(item), RequestChoice(request)))
         return
     if drop_old:
-        _drop_old(app, item, ask=not yes and can_ask())
+        _drop_old_versions(app, item, ask=not yes and can_ask())
         return
     if page is None:
-        page = int(columns() is not None and not app.json)
-    found = app.answer(HISTORY.of(item), HistoryOptions(page))
+        page = int(terminal_width() is not None and not app.json)
+    listing = app.call_for_result(HISTORY.of(item), HistoryOptions(page))
     print_table(
         ["version", "number", "written", "author", "title", "size", ""],
         [
             [
-                version_ref(one.id, found.item, current=one.head),
-                f"{VERSION_MARK}{one.number}" if one.number else "",
-                moment(one.time),
-                author_name(one.author, one.author_name, claimed=one.author_claimed, own=one.own)
+                version_ref(version.id, listing.item, current=version.head),
+                f"{VERSION_MARK}{version.number}" if version.number else "",
+                format_time(version.time),
+                author_name(
+                    version.author, version.author_name, claimed=version.author_claimed, own=version.own
+                )
                 + "".join(
-                    f", {'' if at else 'with '}{name_of(by, own=by.own)}"
-                    for at, by in enumerate(filter(None, (*one.writers, one.suggested_by)))
+                    f", {'' if index else 'with '}{name_of(writer, own=writer.own)}"
+                    for index, writer in enumerate(filter(None, (*version.writers, version.suggested_by)))
                 ),
-                title_of(one.title),
-                size(one.size),
-                "current" if one.head else _HIDDEN.get(one.hidden or "", ""),
+                title_of(version.title),
+                size(version.size),
+                "current" if version.head else _HIDDEN_LABELS.get(version.hidden or "", ""),
             ]
-            for one in found.versions
+            for version in listing.versions
         ],
         flexible=4,
-        soft=(3,),
-        spare=(5, 3),
+        shrinkable=(3,),
+        droppable=(5, 3),
     )
-    if len(found.versions) < found.total:
-        older = typed("history {} --page {}", item_ref(found.item), page + 1)
-        more = f"; for older ones: {older}" if page * PAGE_LENGTH < found.total else ""
-        app.note(f"{len(found.versions)} of {count(found.total, 'version')}{more}")
-    if (current := sum(one.head for one in found.versions)) > 1:
-        app.note(f"{current} versions are current; to merge them: {typed('merge {}', item_ref(found.item))}")
+    if len(listing.versions) < listing.total:
+        older_command = typed("history {} --page {}", item_ref(listing.item), page + 1)
+        more = f"; for older ones: {older_command}" if page * PAGE_LENGTH < listing.total else ""
+        app.note(f"{len(listing.versions)} of {count(listing.total, 'version')}{more}")
+    if (head_count := sum(version.head for version in listing.versions)) > 1:
+        app.note(
+            f"{head_count} versions are current; to merge them: {typed('merge {}', item_ref(listing.item))}"
+        )
 
 
-def _drop_old(app: App, item: str, *, ask: bool) -> None:
+def _drop_old_versions(app: App, item: str, *, ask: bool) -> None:
     if ask:
         title = title_of(app.client.call(HISTORY.of(item), HistoryOptions(1)).versions[0].title)
-        shown = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1))
-        if shown.admin and shown.sign_offs is not None and shown.sign_offs.is_on_record:
-            export = typed("export signatures ITEM@N FILE")
-            app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
-        if shown.conversation is not None:
+        detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1))
+        if detail.admin and detail.sign_offs is not None and detail.sign_offs.is_on_record:
+            export_command = typed("export signatures ITEM@N FILE")
+            app.note(
+                f"signatures on these versions can no longer be proven; to keep the proof: {export_command}"
+            )
+        if detail.conversation is not None:
             for warning in app.client.call(PLAN_DROP.of(item)).warnings:
                 app.note(sanitized(warning))
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
-        dropped = app.result(DROP_HISTORY.reply, with_deliveries(app, app.client.json(DROP_HISTORY.of(item))))
+        dropped = app.read_result(
+            DROP_HISTORY.reply, add_undelivered_changes(app, app.client.json(DROP_HISTORY.of(item)))
+        )
     app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
     note_deletions(app)
     for warning in dropped.warnings:

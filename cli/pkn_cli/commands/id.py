@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.status import IDENTITY
 
 
 def show_identity(app: App) -> None:
     """Print the user's identity, for `pkn id` and `pkn identity show`."""
-    identity = app.answer(IDENTITY)
+    identity = app.call_for_result(IDENTITY)
     print_fields(
         [
             ("name", sanitized(identity.name)),

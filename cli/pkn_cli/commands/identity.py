@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.asking import confirm
 from pkn_cli.command import DefaultGroup
 from pkn_cli.commands.id import show_identity
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 
@@ -51,13 +51,14 @@ def recovery_words(app: App, confirmed: bool) -> None:
     On a terminal the command asks whether it may remove the secret. Elsewhere use --confirm.
     """
     if confirmed:
-        _remove(app)
+        _remove_secret(app)
         return
-    words = (app.answer(RECOVERY_WORDS, RecoveryWordsRequest()).words or "").split()
-    for first in range(0, len(words), 4):
+    words = (app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest()).words or "").split()
+    for row_start in range(0, len(words), 4):
         app.say(
             "  ".join(
-                f"{first + at + 1:2} {word:10}" for at, word in enumerate(words[first : first + 4])
+                f"{row_start + offset + 1:2} {word:10}"
+                for offset, word in enumerate(words[row_start : row_start + 4])
             ).rstrip()
         )
     if can_ask():
@@ -65,14 +66,14 @@ def recovery_words(app: App, confirmed: bool) -> None:
             "Have you written down the words? The secret then leaves this disk.",
             otherwise="the secret stays on this disk",
         )
-        _remove(app)
+        _remove_secret(app)
     else:
         app.note(f"after you have written them down: {typed('identity recovery-words --confirm')}")
 
 
-def _remove(app: App) -> None:
-    app.answer(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
-    app.advise(
+def _remove_secret(app: App) -> None:
+    app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
+    app.say_wrapped(
         "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
         "the loss of this machine, and open your backups."
     )

@@ -10,24 +10,29 @@ from typing import Any
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
-from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
+from pkn_cli.continued_items import ask_to_continue, continue_option, continued_lines
 from pkn_cli.descriptors import path_for_daemon
-from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
-from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
-from pkn_cli.output.advised import typed
+from pkn_cli.failures import Exit, Failure, ReportedFailure, missing_file_failure
+from pkn_cli.folder_names import (
+    ask_to_show_folder_names,
+    folder_lines,
+    folder_names_option,
+    target_folder_option,
+)
 from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import note_deletions, note_undelivered
 from pkn_cli.output.failed_files import failed_rows
-from pkn_cli.output.foreign import sanitized
 from pkn_cli.output.paths import short_path
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, prose_columns
-from pkn_cli.work import run_work
+from pkn_cli.output.terminal import can_ask, prose_width
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.work import (
     HIDDEN,
@@ -67,8 +72,8 @@ _PLAN_COLUMNS = 100
 @click.option(
     "--kind", type=click.Choice(["page"]), help="Make the notes pages, which their readers can edit."
 )
-@into_option
-@names_option
+@target_folder_option
+@folder_names_option
 @continue_option
 @click.option(
     "--former-address",
@@ -127,9 +132,9 @@ def import_paths(
 
     Exit status 1 means that a file failed; the others are imported. Undo: pkn retract --import.
     """
-    absolute = tuple(map(absolute_path, paths))
+    absolute_paths = tuple(map(resolve_import_path, paths))
     request = ImportRequest(
-        absolute,
+        absolute_paths,
         audience,
         again=again,
         folder=into,
@@ -140,67 +145,65 @@ def import_paths(
         continues=continues,
         former_addresses=former_addresses,
     )
-    asking = not yes and can_ask()
+    should_ask = not yes and can_ask()
     if everything and not yes and not dry_run:
-        request = _chosen(app, request, asking=asking)
-    if asking and not dry_run:
+        request = _choose_ignored_files(app, request, should_ask=should_ask)
+    if should_ask and not dry_run:
         request = replace(request, share_kept=False)
-    if dry_run or asking:
+    if dry_run or should_ask:
         reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
-        planned = read(ImportSummary, reply)
+        plan = read(ImportSummary, reply)
         if dry_run:
-            show_plan(app, planned, absolute, pages=request.pages)
-            finish(app, reply, "to import", named=True, pages=request.pages)
+            show_plan(app, plan, absolute_paths, pages=request.pages)
+            report_import(app, reply, "to import", plan_was_shown=True, pages=request.pages)
             return
-        if planned.unasked:
-            request = replace(request, folder_names=ask_about_names(", ".join(planned.unasked)))
-            planned = read(
+        if plan.unasked:
+            request = replace(request, folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
+            plan = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
-        if planned.kept_back and ask_to_share(planned.kept_back):
+        if plan.kept_back and ask_to_share(plan.kept_back):
             request = replace(request, share_kept=True)
-            planned = read(
+            plan = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
-        if planned.unconfirmed and ask_to_continue(planned):
+        if plan.unconfirmed and ask_to_continue(plan):
             request = replace(request, continues=True)
-            planned = read(
+            plan = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
-        is_placed = planned.moved or planned.continued or request.folder_names is not None
+        has_placement = plan.moved or plan.continued or request.folder_names is not None
         # Only a real import notes that the user was told.
-        tells_once = planned.left and any(file.corrected for file in planned.ignored)
-        if not (planned.imported or planned.feeds or planned.bundles or is_placed or tells_once):
-            finish(app, reply, "imported", asking=True, pages=request.pages)
+        has_one_time_notice = plan.left and any(file.corrected for file in plan.ignored)
+        if not (plan.imported or plan.feeds or plan.bundles or has_placement or has_one_time_notice):
+            report_import(app, reply, "imported", should_ask=True, pages=request.pages)
             return
-        if planned.imported or planned.feeds or planned.moved or planned.continued:
-            show_plan(app, planned, absolute, pages=request.pages)
-            _few(app, [f"{short_path(one.path)}: {one.note}" for one in planned.notes])
-            _say_account(app, planned, pages=request.pages)
-            ask(planned)
-            yes = any(one.widened for one in planned.left)
-    finish(
+        if plan.imported or plan.feeds or plan.moved or plan.continued:
+            show_plan(app, plan, absolute_paths, pages=request.pages)
+            _print_first_lines(app, [f"{short_path(file.path)}: {file.note}" for file in plan.notes])
+            _print_import_account(app, plan, pages=request.pages)
+            confirm_import(plan)
+            yes = any(earlier_item.widened for earlier_item in plan.left)
+    report_import(
         app,
         run_import(app, replace(request, widen=yes), "importing"),
         "imported",
-        named=asking,
-        asking=asking,
+        plan_was_shown=should_ask,
+        should_ask=should_ask,
         pages=request.pages,
     )
 
 
-def absolute_path(path: str) -> str:
-    absolute = path_for_daemon(
-        path, otherwise=f"save it as a file, or publish a text with {typed('publish -')}"
-    )
+def resolve_import_path(path: str) -> str:
+    absolute = path_for_daemon(path, hint=f"save it as a file, or publish a text with {typed('publish -')}")
     if not os.path.lexists(absolute):
-        raise no_file(path, what="file or folder")
+        raise missing_file_failure(path, noun="file or folder")
     return absolute
 
 
-def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]:
+def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, object]:
     try:
-        return run_widening(app, IMPORT, request, what)
+        return run_with_widen_fallback(app, IMPORT, request, activity)
     except Failure as failure:
         # An older daemon may still be running.
         if request.as_followed and failure.is_unknown_key("as_followed"):
@@ -209,7 +212,7 @@ def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]
             request = replace(request, share_kept=None)
         else:
             raise
-    return run_import(app, request, what)
+    return run_import(app, request, activity)
 
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
@@ -221,101 +224,106 @@ def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
     return click.confirm("Share what was kept back?", err=True)
 
 
-def run_widening(
-    app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, what: str
+def run_with_widen_fallback(
+    app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, activity: str
 ) -> dict[str, object]:
     """Run an import. An older daemon does not know `widen`, and needs none."""
     try:
-        return run_work(app, route, request, what)
+        return run_with_progress(app, route, request, activity)
     except Failure as failure:
         if request.widen is None or not failure.is_unknown_key("widen"):
             raise
-    return run_widening(app, route, replace(request, widen=None), what)
+    return run_with_widen_fallback(app, route, replace(request, widen=None), activity)
 
 
-def _chosen(app: App, request: ImportRequest, *, asking: bool) -> ImportRequest:
+def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool) -> ImportRequest:
     """Ask about each secret and each kind of clutter, and return the request with what the user wants."""
-    if not asking:
+    if not should_ask:
         raise Failure(
             "usage",
             "--all includes keys and passwords, and there is no terminal to ask on",
             "confirm with --yes",
             status=Exit.WRONG_USAGE,
         )
-    from pkn_cli.choosing import choose
+    from pkn_cli.ignored_files import choose_ignored_files
 
-    some = replace(request, everything=False)
+    base_request = replace(request, everything=False)
 
-    def ignored(also: tuple[str, ...]) -> Sequence[IgnoredFile]:
-        reply = run_import(app, replace(some, also=also, dry_run=True, widen=True), "counting")
+    def list_ignored(included: tuple[str, ...]) -> Sequence[IgnoredFile]:
+        reply = run_import(app, replace(base_request, also=included, dry_run=True, widen=True), "counting")
         return read(ImportSummary, reply).ignored
 
-    return replace(some, also=choose(ignored, lambda path: sanitized(short_path(path))))
+    return replace(
+        base_request, also=choose_ignored_files(list_ignored, lambda path: sanitized(short_path(path)))
+    )
 
 
-def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
+def show_plan(app: App, plan: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
     """Name the files for each audience, on stderr."""
     if app.json:
         return
     from pkn_cli.output.import_plan import plan_lines
 
-    for line in plan_lines(planned, roots, min(prose_columns(), _PLAN_COLUMNS)):
+    for line in plan_lines(plan, roots, min(prose_width(), _PLAN_COLUMNS)):
         click.echo(line, err=True)
-    _say_place(app, planned)
-    _say_moves(app, planned)
-    _few(app, [*folder_lines(planned), *continued_lines(planned)], _MAX_CAUTION_LINES)
+    _warn_of_location_data(app, plan)
+    _print_moved_items(app, plan)
+    _print_first_lines(app, [*folder_lines(plan), *continued_lines(plan)], _MAX_CAUTION_LINES)
     if pages:
         app.note("the texts become pages, which their readers can edit")
-    elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
+    elif any(name not in ("private", "trusted", "public") for name in plan.by_audience):
         app.note("only you and admins can edit new notes; --kind page lets all members edit them")
-    _few(
+    _print_first_lines(
         app,
         [
-            f"{short_path(one.path)} gets more readers: {_readers(one.now)}, not {_readers(one.audience)}"
-            for one in planned.left
-            if one.widened
+            f"{short_path(item.path)} gets more readers: {_describe_audience(item.now)}, not "
+            f"{_describe_audience(item.audience)}"
+            for item in plan.left
+            if item.widened
         ],
     )
 
 
-def ask(planned: ImportSummary, question: str = "Import?") -> None:
-    known = f"; {planned.unchanged} unchanged" if planned.unchanged else ""
-    failed = f"; {len(planned.failed)} cannot be read" if planned.failed else ""
-    left = f"; {count(len(planned.left), 'earlier item')} with another audience" if planned.left else ""
-    if wider := sum(one.widened for one in planned.left):
-        left += f"; more readers than before for {count(wider, 'file')}"
-    parts = [count(planned.feeds, "new feed")] if planned.feeds else []
-    if planned.moved:
-        parts.append(f"{count(planned.moved, 'item')} to move")
-    if planned.continued:
-        parts.append(f"{count(len(planned.continued), 'item')} to continue")
-    if planned.imported:
-        parts.insert(0, f"{count(planned.imported, 'file')}: {_to_whom(planned)}")
-    click.echo(f"{'; '.join(parts)}{known}{failed}{left}", err=True)
+def confirm_import(plan: ImportSummary, question: str = "Import?") -> None:
+    unchanged_clause = f"; {plan.unchanged} unchanged" if plan.unchanged else ""
+    failed_clause = f"; {len(plan.failed)} cannot be read" if plan.failed else ""
+    earlier_clause = f"; {count(len(plan.left), 'earlier item')} with another audience" if plan.left else ""
+    if widened_count := sum(earlier_item.widened for earlier_item in plan.left):
+        earlier_clause += f"; more readers than before for {count(widened_count, 'file')}"
+    parts = [count(plan.feeds, "new feed")] if plan.feeds else []
+    if plan.moved:
+        parts.append(f"{count(plan.moved, 'item')} to move")
+    if plan.continued:
+        parts.append(f"{count(len(plan.continued), 'item')} to continue")
+    if plan.imported:
+        parts.insert(0, f"{count(plan.imported, 'file')}: {_audience_counts(plan)}")
+    click.echo(f"{'; '.join(parts)}{unchanged_clause}{failed_clause}{earlier_clause}", err=True)
     confirm(question, otherwise="nothing was imported")
 
 
-def _to_whom(summary: ImportSummary) -> str:
+def _audience_counts(summary: ImportSummary) -> str:
     return ", ".join(f"{number} to {sanitized(name)}" for name, number in sorted(summary.by_audience.items()))
 
 
-def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
+def _offer_retraction(app: App, earlier_items: Sequence[LeftItem]) -> None:
     """Offer to retract the items that more people have than their files say now."""
-    items = tuple(dict.fromkeys(one.id for one in left if _is_too_wide(one)))
+    items = tuple(
+        dict.fromkeys(earlier_item.id for earlier_item in earlier_items if _is_too_wide(earlier_item))
+    )
     if not items:
         return
-    from pkn_cli.taking_back import (
-        described,
-        name_archived,
-        name_former_readers,
-        planned_retraction,
+    from pkn_cli.retraction_plan import (
+        plan_retraction,
+        print_former_readers,
+        print_trashed_items,
         retract_items,
+        retraction_plan_lines,
     )
 
-    request = RetractRequest(items, archive=True, moved=left[0].moves is not None)
+    request = RetractRequest(items, archive=True, moved=earlier_items[0].moves is not None)
     click.echo("These items are shared with more people than their files now allow:", err=True)
-    planned = planned_retraction(app, request)
-    for line in described(planned):
+    plan = plan_retraction(app, request)
+    for line in retraction_plan_lines(plan):
         click.echo(line, err=True)
     if request.moved:
         click.echo(
@@ -323,78 +331,83 @@ def _offer_retraction(app: App, left: Sequence[LeftItem]) -> None:
         )
     if click.confirm("Retract for good?", err=True):
         retract_items(app, request)
-        archived = [one.id for one in planned.items if one.archived]
+        archived = [item.id for item in plan.items if item.archived]
         click.echo(f"{count(len(items) - len(archived), 'item')} retracted", err=True)
-        name_archived(app, archived)
-        name_former_readers(app, planned.former_readers)
+        print_trashed_items(app, archived)
+        print_former_readers(app, plan.former_readers)
         note_deletions(app)
 
 
-def _readers(audience: str) -> str:
+def _describe_audience(audience: str) -> str:
     return {"private": "you alone", "trusted": "trusted people", "public": "everybody"}.get(
         audience, audience
     )
 
 
-def _fate(left: LeftItem) -> str:
-    return "left out now" if left.now == "nobody" else f"now for {_readers(left.now)}"
+def _describe_new_audience(earlier_item: LeftItem) -> str:
+    return (
+        "left out now" if earlier_item.now == "nobody" else f"now for {_describe_audience(earlier_item.now)}"
+    )
 
 
-def _is_too_wide(left: LeftItem) -> bool:
-    if left.too_wide is None:
+def _is_too_wide(earlier_item: LeftItem) -> bool:
+    if earlier_item.too_wide is None:
         # An older daemon does not say.
-        return left.audience != "private" and left.now != "public"
-    return left.too_wide
+        return earlier_item.audience != "private" and earlier_item.now != "public"
+    return earlier_item.too_wide
 
 
-def finish(
+def report_import(
     app: App,
     reply: dict[str, object],
-    done: str,
+    verb: str,
     *,
-    named: bool = False,
-    asking: bool = False,
+    plan_was_shown: bool = False,
+    should_ask: bool = False,
     pages: bool = False,
 ) -> None:
-    """Print the summary. `named`: the plan named what is left out. `asking`: the user can answer."""
+    """Print the summary. `plan_was_shown`: the plan named what is left out.
+
+    `should_ask`: the user can answer.
+    """
     summary = read(ImportSummary, reply)
     if app.json:
         app.print_json(reply)
     elif summary.bundles and _is_empty(summary):
-        _say_bundles(app, summary)
+        _print_bundles(app, summary)
     else:
-        _say_bundles(app, summary)
-        whom = f" ({_to_whom(summary)})" if summary.imported else ""
+        _print_bundles(app, summary)
+        audiences = f" ({_audience_counts(summary)})" if summary.imported else ""
         skipped = f", {len(summary.skipped)} skipped" if summary.skipped else ""
         skipped += f", {len(summary.kept_back)} kept back" if summary.kept_back else ""
-        gone = f", {len(summary.gone)} gone" if summary.gone else ""
+        gone_clause = f", {len(summary.gone)} gone" if summary.gone else ""
         linked = f" ({summary.linked} with links to new items)" if summary.linked else ""
         linked += f" ({summary.moved} in another folder)" if summary.moved else ""
         app.say(
-            f"{summary.imported} {done}{whom}, {summary.unchanged} unchanged{linked}{skipped}, "
-            f"{len(summary.failed)} failed{gone}"
+            f"{summary.imported} {verb}{audiences}, {summary.unchanged} unchanged{linked}{skipped}, "
+            f"{len(summary.failed)} failed{gone_clause}"
         )
         if summary.failed:
-            show_failed(app, summary.failed)
-        if not named:
+            print_failed_files(app, summary.failed)
+        if not plan_was_shown:
             from pkn_cli.output.import_plan import export_lines
 
             for line in export_lines(summary):
-                _note(app, line)
-            say_left_out(app, summary.ignored)
-            _say_place(app, summary)
-            _few(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_CAUTION_LINES)
-        say_more(app, summary, asking=asking)
-        _say_account(app, summary, pages=pages)
+                _print_note(app, line)
+            print_ignored_files(app, summary.ignored)
+            _warn_of_location_data(app, summary)
+            _print_first_lines(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_CAUTION_LINES)
+        print_file_notes(app, summary, should_ask=should_ask)
+        _print_import_account(app, summary, pages=pages)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
-        if asking:
+        if should_ask:
             _offer_retraction(app, summary.left)
-    if damaged := [one for one in summary.bundles if one.damage is not None]:
-        raise AlreadyTold(
+    if damaged := [bundle for bundle in summary.bundles if bundle.damage is not None]:
+        raise ReportedFailure(
             f"{short_path(damaged[0].path)} is damaged", "get the file again, and import it again"
         )
     if summary.failed:
-        raise AlreadyTold(
+        raise ReportedFailure(
             f"{count(len(summary.failed), 'file')} could not be imported", "correct them and import again"
         )
 
@@ -403,120 +416,144 @@ def _is_empty(summary: ImportSummary) -> bool:
     return not (summary.imported or summary.unchanged or summary.failed or summary.ignored)
 
 
-def _say_bundles(app: App, summary: ImportSummary) -> None:
+def _print_bundles(app: App, summary: ImportSummary) -> None:
     """Print a line for each bundle, and on stderr what is not stored of it."""
-    for one in summary.bundles:
-        name = sanitized(short_path(one.path))
+    for bundle in summary.bundles:
+        name = sanitized(short_path(bundle.path))
         if summary.dry_run:
             app.say(f"{name}: a bundle of records")
             continue
-        new = f"{count(one.records, 'new record')}, {count(one.contents, 'content')}, {one.known} known"
-        app.say(f"{name}, packed by {sanitized(one.packer)}: {new}")
-        _few(app, [f"{number} refused: {reason}" for reason, number in one.refused.items()])
-        if one.left_out:
-            _note(app, f"{count(one.left_out, 'content')} left out: max_disk allows no more by other people")
-        if one.damage is not None:
-            _note(app, f"{name} is damaged; what stands before that is stored: {one.damage}")
+        counts = (
+            f"{count(bundle.records, 'new record')}, {count(bundle.contents, 'content')}, "
+            f"{bundle.known} known"
+        )
+        app.say(f"{name}, packed by {sanitized(bundle.packer)}: {counts}")
+        _print_first_lines(app, [f"{number} refused: {reason}" for reason, number in bundle.refused.items()])
+        if bundle.left_out:
+            _print_note(
+                app, f"{count(bundle.left_out, 'content')} left out: max_disk allows no more by other people"
+            )
+        if bundle.damage is not None:
+            _print_note(app, f"{name} is damaged; what stands before that is stored: {bundle.damage}")
 
 
-def _say_moves(app: App, summary: ImportSummary) -> None:
-    if number := sum(bool(one.moves) for one in summary.left):
-        _note(
+def _print_moved_items(app: App, summary: ImportSummary) -> None:
+    if number := sum(bool(earlier_item.moves) for earlier_item in summary.left):
+        _print_note(
             app,
             f"links to {count(number, 'earlier item')} lead to the new ones; "
             "old versions and comments stay behind, with their readers",
         )
 
 
-def _say_account(app: App, summary: ImportSummary, *, pages: bool) -> None:
-    from pkn_cli.output.import_account import account_lines
+def _print_import_account(app: App, summary: ImportSummary, *, pages: bool) -> None:
+    from pkn_cli.output.import_report import import_report_lines
 
-    for line in () if app.json else account_lines(summary.account, pages=pages):
-        _note(app, line)
+    for line in () if app.json else import_report_lines(summary.account, pages=pages):
+        _print_note(app, line)
 
 
-def _say_place(app: App, summary: ImportSummary) -> None:
+def _warn_of_location_data(app: App, summary: ImportSummary) -> None:
     if number := summary.with_place:
-        _note(
+        _print_note(
             app,
             f"{count(number, 'picture')} may still name the place: pkn cannot clean their format",
         )
 
 
-def show_failed(app: App, failed: Sequence[FailedFile]) -> None:
+def print_failed_files(app: App, failed: Sequence[FailedFile]) -> None:
     """Print a table of the files that failed. Of many files, name the first few for each problem."""
-    shown = failed_rows(failed, short_path)
-    print_table(["file", "problem"], shown, flexible=1)
-    if len(shown) < len(failed):
-        _note(app, "the same command with --json lists every failed file")
+    rows = failed_rows(failed, short_path)
+    print_table(["file", "problem"], rows, flexible=1)
+    if len(rows) < len(failed):
+        _print_note(app, "the same command with --json lists every failed file")
 
 
-def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
+def print_ignored_files(app: App, ignored: Sequence[IgnoredFile]) -> None:
     """Name the secrets that were left out, and count the rest. Hidden files are not mentioned."""
-    secrets = [one for one in ignored if one.secret]
-    others = [one for one in ignored if not one.secret and one.note != HIDDEN]
-    _few(app, [f"{short_path(one.path)} was left out: {one.note}" for one in secrets])
+    secrets = [file for file in ignored if file.secret]
+    others = [file for file in ignored if not file.secret and file.note != HIDDEN]
+    _print_first_lines(app, [f"{short_path(file.path)} was left out: {file.note}" for file in secrets])
     if others:
-        like = f"{short_path(others[0].path)}: {others[0].note}"
-        _note(app, f"{count(len(others), 'path')} left out ({like}{', ...' if len(others) > 1 else ''})")
+        example = f"{short_path(others[0].path)}: {others[0].note}"
+        _print_note(
+            app, f"{count(len(others), 'path')} left out ({example}{', ...' if len(others) > 1 else ''})"
+        )
     if secrets or others:
-        _note(app, f"to include them: {typed('import PATH --all')}")
+        _print_note(app, f"to include them: {typed('import PATH --all')}")
 
 
-def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "import") -> None:
+def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb: str = "import") -> None:
     """Print notes about single files on stderr, and count the rest of many."""
-    _few(app, [f"{short_path(one.path)}: {one.note}" for one in summary.notes if not one.lacks_text])
-    if lacking := [f"{short_path(one.path)}: {one.note}" for one in summary.notes if one.lacks_text]:
-        _note(app, f"{count(len(lacking), 'file')} gave no text, or only a part:")
-        _few(app, lacking)
-    _few(app, [f"{short_path(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
-    _few(app, [f"{short_path(file.path)} waits for your yes: {file.note}" for file in summary.kept_back])
+    _print_first_lines(
+        app, [f"{short_path(file.path)}: {file.note}" for file in summary.notes if not file.lacks_text]
+    )
+    if textless_lines := [
+        f"{short_path(file.path)}: {file.note}" for file in summary.notes if file.lacks_text
+    ]:
+        _print_note(app, f"{count(len(textless_lines), 'file')} gave no text, or only a part:")
+        _print_first_lines(app, textless_lines)
+    _print_first_lines(
+        app, [f"{short_path(file.path)}: {file.note}, so it was left out" for file in summary.skipped]
+    )
+    _print_first_lines(
+        app, [f"{short_path(file.path)} waits for your yes: {file.note}" for file in summary.kept_back]
+    )
     if summary.kept_back:
-        _note(app, f"to share such a file: {typed('import FILE --to AUDIENCE')}")
+        _print_note(app, f"to share such a file: {typed('import FILE --to AUDIENCE')}")
     for path in summary.unasked:
-        way = typed("{} PATH --folder-names", verb)
-        _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
+        names_command = typed("{} PATH --folder-names", verb)
+        _print_note(
+            app,
+            f"readers do not see the subfolders of {short_path(path)}; to show their names: {names_command}",
+        )
     if summary.skipped:
-        _note(app, f"to import and share such a file: {typed('import FILE --again')}")
-    if not (asking or summary.dry_run):
-        _say_moves(app, summary)
-    left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
+        _print_note(app, f"to import and share such a file: {typed('import FILE --again')}")
+    if not (should_ask or summary.dry_run):
+        _print_moved_items(app, summary)
+    earlier_items = [
+        earlier_item
+        for earlier_item in summary.left
+        if not (earlier_item.moves or (should_ask and _is_too_wide(earlier_item)))
+    ]
     # The daemon tells only once of files that are left out now.
-    most = len(left) if any(item.now == "nobody" for item in left) else _MAX_FILE_LINES
-    _few(
+    limit = len(earlier_items) if any(item.now == "nobody" for item in earlier_items) else _MAX_FILE_LINES
+    _print_first_lines(
         app,
         [
-            f"{short_path(one.path)} is {_fate(one)}, but its earlier item is still for "
-            f"{_readers(one.audience)}; to retract that: {typed('retract {}', item_ref(one.id))}"
-            for one in left
+            f"{short_path(item.path)} is {_describe_new_audience(item)}, but its earlier item is still for "
+            f"{_describe_audience(item.audience)}; to retract that: {typed('retract {}', item_ref(item.id))}"
+            for item in earlier_items
         ],
-        most,
+        limit,
     )
-    if 1 < len(left) <= most:
-        refs = [item_ref(earlier.id) for earlier in left]
-        _note(app, f"to retract them all at once: {typed('retract {}', refs)}")
-    elif len(left) > most:
-        _note(app, f"to see the earlier items: {typed('list --mine --to {}', left[0].audience)}")
-    _few(
+    if 1 < len(earlier_items) <= limit:
+        refs = [item_ref(earlier.id) for earlier in earlier_items]
+        _print_note(app, f"to retract them all at once: {typed('retract {}', refs)}")
+    elif len(earlier_items) > limit:
+        _print_note(
+            app, f"to see the earlier items: {typed('list --mine --to {}', earlier_items[0].audience)}"
+        )
+    _print_first_lines(
         app,
         [
-            f"{short_path(one.path)} is gone, but its item stays; "
+            f"{short_path(file.path)} is gone, but its item stays; "
             + (
-                f"to put it into the trash: {typed('trash add {}', item_ref(one.id))}"
-                if one.in_circle
-                else f"to retract it: {typed('retract {}', item_ref(one.id))}"
+                f"to put it into the trash: {typed('trash add {}', item_ref(file.id))}"
+                if file.in_circle
+                else f"to retract it: {typed('retract {}', item_ref(file.id))}"
             )
-            for one in summary.gone
+            for file in summary.gone
         ],
     )
 
 
-def _few(app: App, lines: list[str], most: int = _MAX_FILE_LINES) -> None:
-    for line in lines[:most]:
-        _note(app, f"{line}")
-    if len(lines) > most:
-        _note(app, f"and {len(lines) - most} more like this")
+def _print_first_lines(app: App, lines: list[str], limit: int = _MAX_FILE_LINES) -> None:
+    for line in lines[:limit]:
+        _print_note(app, f"{line}")
+    if len(lines) > limit:
+        _print_note(app, f"and {len(lines) - limit} more like this")
 
 
-def _note(app: App, text: str) -> None:
+def _print_note(app: App, text: str) -> None:
     app.note(f"pkn: {text}")

@@ -12,16 +12,16 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import write_invitation_file
-from pkn_cli.leads import note_leads
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import age, ago, moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.leads import show_leads_notice
+from pkn_cli.output.amounts import ago, format_age, format_time
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_name
-from pkn_cli.output.tables import print_table, team_word
-from pkn_cli.readable import offer_privacy
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.tables import print_table, team_column_header
+from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import (
     INVITATIONS,
@@ -34,8 +34,10 @@ from pkn_protocol.control.invitations import (
 from pkn_protocol.control.status import IDENTITY
 from pkn_protocol.invitations.message import write_message
 
-_message = click.option("--message", is_flag=True, help="Print a message to mail, which says what to do.")
-_file = click.option(
+_message_option = click.option(
+    "--message", is_flag=True, help="Print a message to mail, which says what to do."
+)
+_file_option = click.option(
     "--file",
     type=click.Path(path_type=Path),
     metavar="PATH",
@@ -65,7 +67,7 @@ def invite() -> None:
 @click.option(
     "--expires",
     "minutes",
-    callback=options.minutes,
+    callback=options.parse_minutes,
     metavar="TIME",
     help="Let it expire after 30min, 12h, 7d or 2w (default 7d).",
 )
@@ -73,8 +75,8 @@ def invite() -> None:
 @options.addresses
 @options.team("Make a link with which many people join your team.")
 @click.option("--reader", is_flag=True, help="With --team: the people join as readers, who cannot edit.")
-@_message
-@_file
+@_message_option
+@_file_option
 def new(
     app: App,
     minutes: int | None,
@@ -101,35 +103,37 @@ def new(
     internet. Undo: pkn invite remove.
     """
     if circle is None:
-        offer_privacy(app)
-    note_leads(app)
+        offer_to_make_private(app)
+    show_leads_notice(app)
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
-    _hand_out(app, reply, message=message, file=file)
+    _output_invitation(app, reply, message=message, file=file)
     app.note(old_versions_note())
 
 
-def _hand_out(app: App, reply: JsonObject, *, message: bool, file: Path | None) -> None:
+def _output_invitation(app: App, reply: JsonObject, *, message: bool, file: Path | None) -> None:
     if not (message or file):
-        print_invitation(app, app.result(Invitation, reply))
+        print_invitation(app, app.read_result(Invitation, reply))
         return
-    made = read(Invitation, reply)
-    if made.state is not InvitationState.OPEN or made.kind == "device":
-        why = "is for a machine of your own" if made.kind == "device" else "no longer works"
+    invitation = read(Invitation, reply)
+    if invitation.state is not InvitationState.OPEN or invitation.kind == "device":
+        reason = "is for a machine of your own" if invitation.kind == "device" else "no longer works"
         raise Failure(
-            ErrorCode.CONFLICT, f"invitation {made.number} {why}", f"to make one: {typed('invite')}"
+            ErrorCode.CONFLICT, f"invitation {invitation.number} {reason}", f"to make one: {typed('invite')}"
         )
-    written = write_message(made, inviter=app.client.call(IDENTITY).name, until=moment(made.expires))
+    invitation_message = write_message(
+        invitation, inviter=app.client.call(IDENTITY).name, until=format_time(invitation.expires)
+    )
     try:
-        saved = None if file is None else str(write_invitation_file(file, written))
+        saved_path = None if file is None else str(write_invitation_file(file, invitation_message))
     except OSError as error:
-        hint = f"to save the invitation elsewhere: {typed('invite show {} --file PATH', made.number)}"
+        hint = f"to save the invitation elsewhere: {typed('invite show {} --file PATH', invitation.number)}"
         raise Failure("system", f"{file} cannot be written: {error.strerror}", hint) from None
-    app.result(Invitation, {**reply, "message": written.text, "file": saved})
-    print_invitation(app, made, message=written.text if message else None)
-    if saved:
-        app.note(f"saved as {sanitized(saved)}, which opens by double-click")
+    app.read_result(Invitation, {**reply, "message": invitation_message.text, "file": saved_path})
+    print_invitation(app, invitation, message=invitation_message.text if message else None)
+    if saved_path:
+        app.note(f"saved as {sanitized(saved_path)}, which opens by double-click")
 
 
 @invite.command(
@@ -142,30 +146,40 @@ def list_invitations(app: App) -> None:
 
     Used and expired ones are listed for a month.
     """
-    found = app.answer(INVITATIONS).invitations
-    if not found:
+    invitations = app.call_for_result(INVITATIONS).invitations
+    if not invitations:
         app.note(f"there are no invitations; to make one: {typed('invite')}")
         return
-    rows = [[one.number, _name(one), _state(one), ago(one.made)] for one in found]
-    print_table(["number", "name", "state", "made"], rows, flexible=1, spare=(3,))
+    rows = [
+        [invitation.number, _describe_invitee(invitation), _describe_state(invitation), ago(invitation.made)]
+        for invitation in invitations
+    ]
+    print_table(["number", "name", "state", "made"], rows, flexible=1, droppable=(3,))
 
 
-def _name(one: Invitation) -> str:
-    if one.circle is not None:
-        return f"{'readers of ' if one.reader else ''}the {team_word()} {sanitized(one.circle)}"
-    return "a device of yours" if one.kind == "device" else person_name(one.petname, one.name)
+def _describe_invitee(invitation: Invitation) -> str:
+    if invitation.circle is not None:
+        return (
+            f"{'readers of ' if invitation.reader else ''}the {team_column_header()} "
+            f"{sanitized(invitation.circle)}"
+        )
+    return (
+        "a device of yours"
+        if invitation.kind == "device"
+        else person_name(invitation.petname, invitation.name)
+    )
 
 
-def _state(one: Invitation) -> str:
-    if one.suspended:
+def _describe_state(invitation: Invitation) -> str:
+    if invitation.suspended:
         return "ended by a removal, departure or restore"
-    match one.state:
+    match invitation.state:
         case InvitationState.USED:
-            return f"used {ago(one.used or one.made)}"
+            return f"used {ago(invitation.used or invitation.made)}"
         case InvitationState.EXPIRED:
-            return f"expired {ago(one.expires)}"
+            return f"expired {ago(invitation.expires)}"
         case _:
-            return f"open, expires {age(one.expires)}"
+            return f"open, expires {format_age(invitation.expires)}"
 
 
 @invite.command(
@@ -174,15 +188,15 @@ def _state(one: Invitation) -> str:
     examples=["pkn invite show 3"],
 )
 @click.argument("number", type=click.IntRange(1))
-@_message
-@_file
+@_message_option
+@_file_option
 def show(app: App, number: int, message: bool, file: Path | None) -> None:
     """Show an invitation again."""
     reply = app.client.json(INVITATIONS)
     for document in reply.get("invitations") or ():
-        one = read(Invitation, document)
-        if one.number == number:
-            _hand_out(app, document, message=message, file=file)
+        invitation = read(Invitation, document)
+        if invitation.number == number:
+            _output_invitation(app, document, message=message, file=file)
             return
     raise Failure(
         ErrorCode.NO_SUCH_INVITATION,
@@ -199,10 +213,10 @@ def show(app: App, number: int, message: bool, file: Path | None) -> None:
 @click.argument("number", type=click.IntRange(1))
 def remove(app: App, number: int) -> None:
     """Remove an invitation, so that nobody can use it any more."""
-    gone = app.answer(REMOVE_INVITATION.of(number))
-    app.say(f"invitation {gone.number} is removed")
-    if gone.circle is not None:
-        app.note(f"people who joined by it stay in {sanitized(gone.circle)}")
-    if gone.state is InvitationState.USED and gone.person:
-        name = sanitized(gone.petname or gone.name or "")
+    removed = app.call_for_result(REMOVE_INVITATION.of(number))
+    app.say(f"invitation {removed.number} is removed")
+    if removed.circle is not None:
+        app.note(f"people who joined by it stay in {sanitized(removed.circle)}")
+    if removed.state is InvitationState.USED and removed.person:
+        name = sanitized(removed.petname or removed.name or "")
         app.note(f"you still trust {name or 'the person who used it'}; {typed('untrust')} changes that")

@@ -9,26 +9,26 @@ from pathlib import Path
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirming
 from pkn_cli.client import read
 from pkn_cli.command import PknCommand, command
+from pkn_cli.confirmation import send_with_confirmation
 from pkn_cli.context import App
 from pkn_cli.descriptors import is_descriptor
-from pkn_cli.failures import AlreadyTold
+from pkn_cli.failures import ReportedFailure
 from pkn_cli.invitation_file import read_invitation_file
-from pkn_cli.leads import note_leads
-from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
-from pkn_cli.output.advised import shell_command, typed
-from pkn_cli.output.amounts import age, count, moment
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.joins import note_searches
+from pkn_cli.leads import show_leads_notice
+from pkn_cli.mailboxes import ask_for_mailbox_place, offer_mailbox, parse_mailbox_place
+from pkn_cli.output.amounts import count, format_age, format_time
+from pkn_cli.output.command_hints import shell_command, typed
+from pkn_cli.output.joins import note_team_searches
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
-from pkn_cli.output.references import person_word
+from pkn_cli.output.references import person_argument
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.readable import offer_privacy
+from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
@@ -38,7 +38,7 @@ from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BY
 from pkn_protocol.invitations.text import is_friend_invitation
 
 
-class _TakingMail(PknCommand):
+class _MailArgumentCommand(PknCommand):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # A forwarded mail begins with dashes, and is no option.
         return super().parse_args(ctx, [f" {word}" if "\n" in word else word for word in args])
@@ -46,7 +46,7 @@ class _TakingMail(PknCommand):
 
 @command(
     "join",
-    cls=_TakingMail,
+    cls=_MailArgumentCommand,
     prints="what your daemon now knows about the inviter or the team, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
@@ -90,69 +90,76 @@ def join(
             raise click.UsageError("give an invitation or --give-up, not both")
         _give_up(app, number)
     elif words:
-        _join(app, _text_of(" ".join(words)), name, None if mailbox is None else place_of(mailbox), yes=yes)
+        _join(
+            app,
+            _read_invitation_text(" ".join(words)),
+            name,
+            None if mailbox is None else parse_mailbox_place(mailbox),
+            yes=yes,
+        )
     else:
-        _list(app)
+        _list_waiting_invitations(app)
 
 
-def _text_of(given: str) -> str:
-    if given == "-":
+def _read_invitation_text(source: str) -> str:
+    if source == "-":
         return decode_file(sys.stdin.buffer.read(MAX_FILE_BYTES))
     # A pasted mail may end in the name of its attachment.
-    is_file_name = given.lower().endswith(INVITATION_FILE_SUFFIX) and "\n" not in given
-    if is_file_name or is_descriptor(given) or os.path.isfile(given):  # noqa: PTH113 - a long message is no error
-        return read_invitation_file(Path(given))
-    return given
+    is_file_name = source.lower().endswith(INVITATION_FILE_SUFFIX) and "\n" not in source
+    if is_file_name or is_descriptor(source) or os.path.isfile(source):  # noqa: PTH113 - a long message is no error
+        return read_invitation_file(Path(source))
+    return source
 
 
 def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | None, *, yes: bool) -> None:
-    def send(sure: bool) -> Json:
+    def send(confirmed: bool) -> Json:
         with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
-            return app.client.json(JOIN, JoinRequest(invitation, name, sure, place))
+            return app.client.json(JOIN, JoinRequest(invitation, name, confirmed, place))
 
     if not yes and is_friend_invitation(invitation):
-        offer_privacy(app)
-    reply = confirming(send, yes=yes, question="Come along?")
-    found = read(Joining, reply)
+        offer_to_make_private(app)
+    reply = send_with_confirmation(send, yes=yes, question="Come along?")
+    joining = read(Joining, reply)
     if app.json:
         app.print_json(reply)
-    elif found.circle is not None:
-        _welcome(app, found.circle)
-        if found.circle.mailbox and place is None:
-            offer_mailbox(app, found.circle.name, found.circle.mailbox)
-    elif found.knocking:
+    elif joining.circle is not None:
+        _print_team_welcome(app, joining.circle)
+        if joining.circle.mailbox and place is None:
+            offer_mailbox(app, joining.circle.name, joining.circle.mailbox)
+    elif joining.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
-    elif found.person is not None:
-        person = found.person
-        print_person(person, key=False)
+    elif joining.person is not None:
+        person = joining.person
+        print_person(person, show_key=False)
         app.note("you trust each other now: each can read what the other publishes to trusted people")
         app.note(old_versions_note())
-        app.note(f"to undo it: {typed('untrust {}', person_word(person.id, person.petname))}")
-        note_leads(app)
+        app.note(f"to undo it: {typed('untrust {}', person_argument(person.id, person.petname))}")
+        show_leads_notice(app)
     else:
-        _print_problems(found)
-        if found.mailbox:
+        _print_problems(joining)
+        if joining.mailbox:
             app.note(
                 f"this team has a mailbox, which needs no connection: {typed('join LINK --mailbox PLACE')}"
             )
-            if place := ask_for_place(app):
+            if place := ask_for_mailbox_place(app):
                 _join(app, invitation, name, place, yes=yes)
                 return
-    if found.state is not JoinState.JOINED and not found.knocking:
-        raise AlreadyTold(
+    if joining.state is not JoinState.JOINED and not joining.knocking:
+        raise ReportedFailure(
             "not connected yet",
-            f"your daemon goes on trying until {moment(found.expires)}; {typed('join')} shows the state"
+            f"your daemon goes on trying until {format_time(joining.expires)}; {typed('join')} "
+            "shows the state"
             "; if the inviter has left, ask for a new invitation",
         )
 
 
-def _welcome(app: App, circle: Circle) -> None:
+def _print_team_welcome(app: App, circle: Circle) -> None:
     name = sanitized(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {typed('list --team {}', circle.name)}")
-    note_searches(app, circle)
+    note_team_searches(app, circle)
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return
@@ -164,32 +171,40 @@ def _welcome(app: App, circle: Circle) -> None:
         app.note(f"to publish there by default: {typed('config set default_audience {}', circle.name)}")
 
 
-def _print_problems(found: Joining) -> None:
-    print_fields([(sanitized(way.address) or "problem", sanitized(way.problem)) for way in found.problems])
+def _print_problems(joining: Joining) -> None:
+    print_fields(
+        [
+            (sanitized(problem.address) or "problem", sanitized(problem.problem))
+            for problem in joining.problems
+        ]
+    )
 
 
-def _list(app: App) -> None:
-    found = app.answer(JOINS).joins
-    if not found:
+def _list_waiting_invitations(app: App) -> None:
+    joins = app.call_for_result(JOINS).joins
+    if not joins:
         app.note("no invitation is waiting")
         return
     print_table(
         ["number", "name", "expires", "state"],
-        [[one.number, one.petname, age(one.expires), _state(one)] for one in found],
+        [
+            [joining.number, joining.petname, format_age(joining.expires), _describe_state(joining)]
+            for joining in joins
+        ],
         flexible=3,
     )
     app.note(f"to give one up: {typed('join --give-up N')}")
 
 
-def _state(one: Joining) -> str:
-    if one.ended is not None:
-        return one.ended
-    if one.knocking:
-        return GUEST_IS_LATE if one.late else "waiting for an admin's answer in the mailbox"
-    if not one.problems:
-        return "connecting to " + ", ".join(one.addresses)
-    return "; ".join(f"{problem.address}: {problem.problem}" for problem in one.problems)
+def _describe_state(joining: Joining) -> str:
+    if joining.ended is not None:
+        return joining.ended
+    if joining.knocking:
+        return GUEST_IS_LATE if joining.late else "waiting for an admin's answer in the mailbox"
+    if not joining.problems:
+        return "connecting to " + ", ".join(joining.addresses)
+    return "; ".join(f"{problem.address}: {problem.problem}" for problem in joining.problems)
 
 
 def _give_up(app: App, number: int) -> None:
-    app.say(f"invitation {app.answer(GIVE_UP_JOIN.of(number)).number} is given up")
+    app.say(f"invitation {app.call_for_result(GIVE_UP_JOIN.of(number)).number} is given up")

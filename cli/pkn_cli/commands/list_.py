@@ -12,13 +12,13 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.drafts import show_drafts
 from pkn_cli.failures import Failure
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import moment
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.items import id_of, print_items, title_of
+from pkn_cli.line_numbers import remember_items
+from pkn_cli.output.amounts import format_time
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.items import listed_id, print_items, title_of
 from pkn_cli.output.references import item_ref, name_of
-from pkn_cli.output.tables import print_table, team_word
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
@@ -27,7 +27,7 @@ from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 DEFAULT_LIMIT = 50
 MAX_ITEMS = 1_000_000
 # Most items in one reply of the control API; a longer list takes several.
-_PAGE = 1_000
+_PAGE_SIZE = 1_000
 
 
 @command(
@@ -40,7 +40,7 @@ _PAGE = 1_000
         "pkn list --drafts",
     ],
 )
-@options.filters(default_limit=DEFAULT_LIMIT, most=MAX_ITEMS)
+@options.filters(default_limit=DEFAULT_LIMIT, maximum=MAX_ITEMS)
 @options.dates()
 @options.audience("Only items for this audience.")
 @options.team()
@@ -82,7 +82,7 @@ def list_items(
         if audience is not None:
             raise click.UsageError("--to and --team cannot be used together")
         audience = circle
-    wanted = ListFilter(
+    item_filter = ListFilter(
         tags,
         author,
         Kind(kind) if kind else None,
@@ -95,80 +95,82 @@ def list_items(
         unconfirmed=unconfirmed,
     )
     if drafts:
-        if trash or tree or folder is not None or wanted != ListFilter():
+        if trash or tree or folder is not None or item_filter != ListFilter():
             raise click.UsageError("--drafts goes with no other filter")
         show_drafts(app)
         return
     if trash:
-        if tree or folder is not None or wanted != ListFilter(audience=audience):
+        if tree or folder is not None or item_filter != ListFilter(audience=audience):
             raise click.UsageError("--trash goes only with --team and --limit")
         show_trash(app, audience, limit)
         return
     if tree or folder is not None:
-        show_tree(app, _as_tree(wanted, folder or "/", limit))
+        show_tree(app, _tree_request(item_filter, folder or "/", limit))
         return
     try:
-        reply = _pages(app, replace(wanted, attachments=app.json or kind is not None), limit)
+        reply = _fetch_pages(app, replace(item_filter, attachments=app.json or kind is not None), limit)
     except Failure as failure:
         if not failure.is_unknown_key("attachments"):
             raise
-        reply = _pages(app, wanted, limit)
-    found = app.result(ItemList, reply)
-    if not found.items:
+        reply = _fetch_pages(app, item_filter, limit)
+    listing = app.read_result(ItemList, reply)
+    if not listing.items:
         app.note("no items match")
         return
-    ids = [id_of(item) for item in found.items]
-    print_items(found.items, numbered=remember_items(app.home, ids))
-    if found.cursor is not None:
-        app.note(f"--limit N shows more than the newest {len(found.items)}")
+    ids = [listed_id(item) for item in listing.items]
+    print_items(listing.items, numbered=remember_items(app.home, ids))
+    if listing.cursor is not None:
+        app.note(f"--limit N shows more than the newest {len(listing.items)}")
 
 
 def show_trash(app: App, team: str | None, limit: int) -> None:
-    found = app.result(ItemList, _pages(app, ListFilter(audience=team, trash=True), limit))
-    if not found.items:
+    listing = app.read_result(ItemList, _fetch_pages(app, ListFilter(audience=team, trash=True), limit))
+    if not listing.items:
         app.note("the trash is empty")
         return
     rows = [
         [
-            item_ref(one.item),
-            title_of(one.title),
-            sanitized(one.audience),
-            moment(one.trashed or 0),
-            "" if one.trashed_by is None else name_of(one.trashed_by, own=one.trashed_by.own),
+            item_ref(item.item),
+            title_of(item.title),
+            sanitized(item.audience),
+            format_time(item.trashed or 0),
+            "" if item.trashed_by is None else name_of(item.trashed_by, own=item.trashed_by.own),
         ]
-        for one in found.items
+        for item in listing.items
     ]
-    print_table(["item", "title", team_word(), "trashed", "by"], rows, flexible=1)
-    more = "" if found.cursor is None else "--limit N shows more; "
+    print_table(["item", "title", team_column_header(), "trashed", "by"], rows, flexible=1)
+    more = "" if listing.cursor is None else "--limit N shows more; "
     app.note(f"{more}to bring one back: {typed('trash restore ITEM')}")
 
 
-def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:
+def _tree_request(item_filter: ListFilter, folder: str, limit: int) -> TreeRequest:
     context = click.get_current_context()
-    if wanted.unanswered or wanted.unconfirmed:
-        flag = "--unanswered" if wanted.unanswered else "--unconfirmed"
+    if item_filter.unanswered or item_filter.unconfirmed:
+        flag = "--unanswered" if item_filter.unanswered else "--unconfirmed"
         raise click.UsageError(f"--tree and {flag} cannot be used together", context)
-    is_whole = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
-    author = wanted.author or ("me" if wanted.mine else None)
+    has_default_limit = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
+    author = item_filter.author or ("me" if item_filter.mine else None)
     return TreeRequest(
-        wanted.audience,
+        item_filter.audience,
         author,
         folder,
-        limit=MAX_ITEMS if is_whole else limit,
-        tags=wanted.tags,
-        kind=wanted.kind,
-        since=wanted.since,
-        dated_from=wanted.dated_from,
-        dated_until=wanted.dated_until,
+        limit=MAX_ITEMS if has_default_limit else limit,
+        tags=item_filter.tags,
+        kind=item_filter.kind,
+        since=item_filter.since,
+        dated_from=item_filter.dated_from,
+        dated_until=item_filter.dated_until,
     )
 
 
-def _pages(app: App, wanted: ListFilter, limit: int) -> JsonObject:
+def _fetch_pages(app: App, item_filter: ListFilter, limit: int) -> JsonObject:
     """Fetch as many pages as `limit` asks for, and join them."""
     items: list[JsonObject] = []
     cursor: str | None = None
     while True:
-        reply = app.client.json(ITEMS, replace(wanted, limit=min(limit - len(items), _PAGE), cursor=cursor))
+        reply = app.client.json(
+            ITEMS, replace(item_filter, limit=min(limit - len(items), _PAGE_SIZE), cursor=cursor)
+        )
         items += reply.get("items", [])
         cursor = reply.get("cursor")
         if cursor is None or len(items) >= limit or not reply.get("items"):

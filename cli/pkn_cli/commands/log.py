@@ -11,7 +11,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import LOG, LogFilter
 
 _MAX_LINES = 1000

@@ -7,7 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import shell_command
+from pkn_cli.output.command_hints import shell_command
 
 
 @command(
@@ -28,14 +28,14 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
     to set it up.
     """
     try:
-        from pkn_cli.assistants import Allowed, serve
+        from pkn_cli.assistants import Permissions, serve
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] != "mcp":
             raise
-        installing = shell_command("uv run start.py --assistants")
+        install_command = shell_command("uv run start.py --assistants")
         raise Failure(
             "not-installed",
             "the package mcp is not installed",
-            f"in the folder that you installed pkn from, run: {installing}",
+            f"in the folder that you installed pkn from, run: {install_command}",
         ) from None
-    serve(app.client, Allowed(private=private, people=ask_people, write=write), app.home)
+    serve(app.client, Permissions(private=private, people=ask_people, write=write), app.home)

@@ -9,16 +9,16 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import EDITED, App
-from pkn_cli.editing import source_given
+from pkn_cli.context import EDITOR_FILES_KEY, App
+from pkn_cli.editing import resolve_source
 from pkn_cli.editor import open_editor
-from pkn_cli.failures import AlreadyTold, Failure
-from pkn_cli.output.advised import typed
+from pkn_cli.failures import Failure, ReportedFailure
 from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import name_of, short_ref
-from pkn_cli.writing import edited_text, editor_at_hand, text_from_file
+from pkn_cli.text_input import can_open_editor, edited_text, text_from_file
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.comments import DECLINE
 from pkn_protocol.control.errors import ErrorCode
@@ -73,21 +73,21 @@ def merge(
     if decline:
         if len(others) > 1 or source or title or discard:
             raise click.UsageError("--decline takes one suggestion alone")
-        declined = app.answer(DECLINE.of(others[0] if others else item))
+        declined = app.call_for_result(DECLINE.of(others[0] if others else item))
         app.say(f"declined the suggestion by {name_of(declined, own=declined.own)}")
         return
     if discard:
         if source or title:
             raise click.UsageError("--discard keeps the text and the title as they are")
-        _discard(app, item, others)
+        _discard_unmerged(app, item, others)
         return
-    request = MergeRequest(others, _text(source), title)
-    reply, merged = _ask(app, item, request)
+    request = MergeRequest(others, _read_merged_text(source), title)
+    reply, merged = _request_merge(app, item, request)
     if merged.published is None:
         if app.json:
             app.print_json(reply)
-            raise AlreadyTold(f"{merged.conflicts} conflicts")
-        reply, merged = _by_hand(app, item, merged, title)
+            raise ReportedFailure(f"{merged.conflicts} conflicts")
+        reply, merged = _merge_by_hand(app, item, merged, title)
     if app.json:
         app.print_json(reply)
     elif merged.published is not None:
@@ -97,22 +97,27 @@ def merge(
         )
 
 
-def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
-    here = ShowOptions(fetch=False)
-    detail = app.client.call(ITEM.of(app.client.call(ITEM.of(item), here).item), here)
-    beside = set(detail.heads).difference(detail.shown)
-    named = {app.client.call(ITEM.of(one), here).id for one in others} or beside
-    if not named or not named <= beside:
+def _discard_unmerged(app: App, item: str, others: tuple[str, ...]) -> None:
+    local_only = ShowOptions(fetch=False)
+    detail = app.client.call(ITEM.of(app.client.call(ITEM.of(item), local_only).item), local_only)
+    unmerged_ids = set(detail.heads).difference(detail.shown)
+    discarded_ids = {
+        app.client.call(ITEM.of(reference), local_only).id for reference in others
+    } or unmerged_ids
+    if not discarded_ids or not discarded_ids <= unmerged_ids:
         hint = f"to see its versions: {typed('history {}', short_ref(item))}"
         raise Failure(ErrorCode.CONFLICT, "there is no such version beside the current one", hint)
-    refs = [one + FIRST_VERSION * (one == detail.item) for one in (*detail.shown, *sorted(named))]
+    refs = [
+        version_id + FIRST_VERSION * (version_id == detail.item)
+        for version_id in (*detail.shown, *sorted(discarded_ids))
+    ]
     if detail.text_state is TextState.WHOLE:
         merged = app.client.call(MERGE.of(detail.item), MergeRequest(tuple(refs), detail.text))
     else:
         # An edit of several files starts from the newest. A restore discards all files beside one.
-        shown = (*detail.shown, *sorted(named)) if detail.heads[0] == detail.id else ()
-        restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True, shown=shown))
-        merged = Merged(detail.item, shown or detail.heads, published=restored)
+        covered_ids = (*detail.shown, *sorted(discarded_ids)) if detail.heads[0] == detail.id else ()
+        restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True, shown=covered_ids))
+        merged = Merged(detail.item, covered_ids or detail.heads, published=restored)
     if app.json:
         app.print_json(to_json(merged))
     elif merged.published is not None:
@@ -120,38 +125,38 @@ def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
         app.note(f"discarded {count(len(merged.merged) - len(detail.shown), 'version')}")
 
 
-def _text(source: str | None) -> str | None:
-    path, text = source_given(source)
+def _read_merged_text(source: str | None) -> str | None:
+    path, text = resolve_source(source)
     return text if path is None else text_from_file(path)
 
 
-def _ask(app: App, item: str, request: MergeRequest) -> tuple[object, Merged]:
+def _request_merge(app: App, item: str, request: MergeRequest) -> tuple[object, Merged]:
     with StatusLine("merging", enabled=not app.json):
         reply = app.client.json(MERGE.of(item), request)
     return reply, read(Merged, reply)
 
 
-def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[object, Merged]:
+def _merge_by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[object, Merged]:
     """Let the user decide between wordings. A text that is not accepted is kept in a file."""
     text = merged.text or ""
     reason = f"{count(merged.conflicts, 'place')} changed in several versions"
     if not merged.is_based:
         app.note("the common earlier version is not available now, so every difference has marks")
-    if editor_at_hand():
+    if can_open_editor():
         file = open_editor(text)
         text = edited_text(file, text)
         try:
-            return _ask(app, item, MergeRequest(merged.merged, text, title))
+            return _request_merge(app, item, MergeRequest(merged.merged, text, title))
         except Failure as failure:
             reason = failure.message
-        file.check_waited()
+        file.check_editor_waited()
         # The file below takes its place.
-        click.get_current_context().meta[EDITED].remove(file)
+        click.get_current_context().meta[EDITOR_FILES_KEY].remove(file)
         file.remove()
     # Only the user can read this file: the item may be sealed.
     descriptor, path = tempfile.mkstemp(prefix="pkn-merge-", suffix=".md")
-    with os.fdopen(descriptor, "w", encoding="utf-8") as kept:
-        kept.write(text)
+    with os.fdopen(descriptor, "w", encoding="utf-8") as text_file:
+        text_file.write(text)
     versions = [short_ref(version) for version in merged.merged]
     raise Failure(
         "conflicts",

@@ -11,14 +11,14 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold
-from pkn_cli.output.advised import typed
+from pkn_cli.failures import ReportedFailure
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.readers import change_readers
-from pkn_cli.work import run_work
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.collections import MOVE, MoveRequest, MoveSummary
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
@@ -61,7 +61,7 @@ move_options = options.combined(
 @click.option("--title", metavar="T", help="Show FOLDER/ under this title; an empty one removes it.")
 @move_options
 @click.option("--kind", type=click.Choice(options.KINDS), help="With --to: its new kind, such as page.")
-def move(app: App, item: str, path: str | None, folder: str | None, **given: Any) -> None:
+def move(app: App, item: str, path: str | None, folder: str | None, **option_values: Any) -> None:
     """Move an item or folder, or change who can read it.
 
     PATH is the item's new folder, or the folder's new path; / is the top. Name a folder with a slash at its
@@ -73,9 +73,9 @@ def move(app: App, item: str, path: str | None, folder: str | None, **given: Any
     """
     if path is not None and folder is not None:
         raise click.UsageError("give only one of PATH and --folder")
-    if given["title"] is not None and not item.endswith("/"):
+    if option_values["title"] is not None and not item.endswith("/"):
         raise click.UsageError(f"--title needs a folder; {typed('edit ITEM --title TITLE')} renames an item")
-    move_item(app, item, folder=folder if path is None else path, **given)
+    move_item(app, item, folder=folder if path is None else path, **option_values)
 
 
 def move_item(
@@ -86,54 +86,56 @@ def move_item(
     audience: str | None,
     kind: str | None,
     yes: bool,
-    **given: Any,
+    **option_values: Any,
 ) -> None:
     """Do what `move_options` say, with a folder's title or a new kind."""
-    sharing = {name: given.pop(name) for name in ("keep", "others", "signatures")}
-    place = MoveRequest(folder, **given)
-    positions = (place.before is not None) + (place.after is not None) + place.first
+    sharing_flags = {name: option_values.pop(name) for name in ("keep", "others", "signatures")}
+    move_request = MoveRequest(folder, **option_values)
+    positions = (move_request.before is not None) + (move_request.after is not None) + move_request.first
     if positions > 1:
         raise click.UsageError("give only one of --before, --after and --first")
-    if place.circle is not None and not item.endswith("/"):
+    if move_request.circle is not None and not item.endswith("/"):
         raise click.UsageError("--team needs a folder, with a slash at its end: hr/; an item needs no --team")
     if audience is not None:
-        if place.title or positions:
+        if move_request.title or positions:
             raise click.UsageError("--to goes only with --kind and --folder: move it in two steps")
-        request = ReadersRequest(audience, Kind(kind) if kind else None, folder, confirmed=yes, **sharing)
-        change_readers(app, item, request, place.circle)
-    elif flags := [name for name, value in (sharing | {"kind": kind}).items() if value]:
+        request = ReadersRequest(
+            audience, Kind(kind) if kind else None, folder, confirmed=yes, **sharing_flags
+        )
+        change_readers(app, item, request, move_request.circle)
+    elif flags := [name for name, value in (sharing_flags | {"kind": kind}).items() if value]:
         raise click.UsageError(f"--{flags[0]} needs --to")
-    elif place == MoveRequest(None, circle=place.circle):
+    elif move_request == MoveRequest(None, circle=move_request.circle):
         raise click.UsageError("name a new folder, or give --title, --before, --after, --first or --to")
     else:
-        _place(app, item, place)
+        _move_in_tree(app, item, move_request)
 
 
-def _place(app: App, what: str, wanted: MoveRequest) -> None:
-    """Move, order or title an item, or a folder if `what` ends in a slash."""
-    wanted = replace(wanted, folder=what) if what.endswith("/") else replace(wanted, item=what)
-    reply = run_work(app, MOVE, wanted, "moving")
-    done = read(MoveSummary, reply)
+def _move_in_tree(app: App, target: str, request: MoveRequest) -> None:
+    """Move, order or title an item, or a folder if `target` ends in a slash."""
+    request = replace(request, folder=target) if target.endswith("/") else replace(request, item=target)
+    reply = run_with_progress(app, MOVE, request, "moving")
+    summary = read(MoveSummary, reply)
     if app.json:
         app.print_json(reply)
     else:
-        app.say(_outcome(wanted, done))
-        for note in done.notes:
+        app.say(_describe_outcome(request, summary))
+        for note in summary.notes:
             app.note(sanitized(note))
-        for one in done.left:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {sanitized(one.reason)}")
-    if done.left:
-        raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")
+        for unmoved in summary.left:
+            app.note(f"{item_ref(unmoved.id)} {title_of(unmoved.title)} stays: {sanitized(unmoved.reason)}")
+    if summary.left:
+        raise ReportedFailure(f"{count(len(summary.left), 'item')} could not be moved")
 
 
-def _outcome(wanted: MoveRequest, done: MoveSummary) -> str:
-    where = sanitized(done.to[1:]) or "the top"
-    if wanted.to is not None or done.moved:
-        return f"{count(done.moved, 'item')} moved to {where}"
-    if wanted.title is None:
-        return "the order is unchanged" if done.left else "the position is set"
+def _describe_outcome(request: MoveRequest, summary: MoveSummary) -> str:
+    destination = sanitized(summary.to[1:]) or "the top"
+    if request.to is not None or summary.moved:
+        return f"{count(summary.moved, 'item')} moved to {destination}"
+    if request.title is None:
+        return "the order is unchanged" if summary.left else "the position is set"
     return (
-        f"{where}/ has the title {title_of(wanted.title)}"
-        if wanted.title.strip()
-        else f"{where}/ has no title"
+        f"{destination}/ has the title {title_of(request.title)}"
+        if request.title.strip()
+        else f"{destination}/ has no title"
     )

@@ -14,14 +14,14 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.advised import typed
+from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.items import id_of
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.items import listed_id
 from pkn_cli.output.news import print_news
 from pkn_cli.output.references import claimed_name, key_ref
-from pkn_cli.output.sign_offs import print_to_read
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.sign_offs import print_read_requests
 from pkn_cli.output.tables import line_number
 from pkn_protocol.control.news import (
     DEFAULT_LINES,
@@ -81,109 +81,119 @@ def news(
         raise click.UsageError("--history and --follow cannot be used together")
     if ready and not follow:
         raise click.UsageError("--ready needs --follow")
-    wanted, peek = NewsFilter(limit, not every, circle, history), peek or history
+    news_filter, peek = NewsFilter(limit, not every, circle, history), peek or history
     if follow:
-        _follow(app, wanted, peek=peek, ready=ready)
+        _follow_news(app, news_filter, peek=peek, ready=ready)
         return
-    reply = app.client.json(NEWS, wanted)
-    found = read(News, reply)
+    reply = app.client.json(NEWS, news_filter)
+    latest_news = read(News, reply)
     if app.json:
         app.print_json(reply)
     else:
-        _print(app, found, following=False)
+        _print_news_reply(app, latest_news, following=False)
     sys.stdout.flush()
-    if found.lines or found.has_people:
+    if latest_news.lines or latest_news.has_people:
         if not peek:
-            _mark_seen(app, found, circle)
-        if found.left:
+            _mark_seen(app, latest_news, circle)
+        if latest_news.left:
             app.note(
-                f"{count(found.left, 'more line')}" + ("; --limit N shows more" if peek else " next time")
+                f"{count(latest_news.left, 'more line')}"
+                + ("; --limit N shows more" if peek else " next time")
             )
     elif history:
         app.note("the history is empty")
     else:
         app.note(
-            f"nothing {'else ' * bool(found.to_read)}new"
-            + ("" if found.looked is None else f"; you looked {ago(found.looked)}")
+            f"nothing {'else ' * bool(latest_news.to_read)}new"
+            + ("" if latest_news.looked is None else f"; you looked {ago(latest_news.looked)}")
         )
         if not peek:
-            _mark_seen(app, found, circle)
+            _mark_seen(app, latest_news, circle)
 
 
-def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
-    for event in app.client.lines(FOLLOW_NEWS, wanted, ready=app.say_ready if ready else None):
+def _follow_news(app: App, news_filter: NewsFilter, *, peek: bool, ready: bool) -> None:
+    for event in app.client.lines(FOLLOW_NEWS, news_filter, ready=app.say_ready if ready else None):
         if event.get("event") != "news":
             continue
         reply = event.get("news") or {}
-        found = read(News, reply)
+        latest_news = read(News, reply)
         if app.json:
             for line in reply.get("lines") or ():
                 click.echo(json.dumps(line))
             # Scripts expect only items on stdout, but news of people are marked as seen with them.
-            if found.has_people and not peek:
+            if latest_news.has_people and not peek:
                 click.echo(json.dumps({"news": {**reply, "lines": []}}), err=True)
         else:
-            _print(app, found, following=True)
+            _print_news_reply(app, latest_news, following=True)
         sys.stdout.flush()
-        if (found.lines or found.has_people) and not peek:
-            _mark_seen(app, found, wanted.circle)
+        if (latest_news.lines or latest_news.has_people) and not peek:
+            _mark_seen(app, latest_news, news_filter.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {typed('up')}, and then run this command again"
     )
 
 
-def _print(app: App, found: News, *, following: bool) -> None:
-    print_to_read(app, found.to_read)
-    for friend in found.joined:
+def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
+    print_read_requests(app, latest_news.to_read)
+    for friend in latest_news.joined:
         name = sanitized(friend.name) or key_ref(friend.id)
         event = (
             f"{name} let you in by their invitation"
             if friend.inviter
             else f"{name} joined by your invitation"
         )
-        app.advise(f"{event}; you trust each other now")
-    _print_members(app, found.members)
-    for new in found.roles:
-        app.advise(sanitized(f"{new.admin} changed your role in {new.circle} to {new.role}"))
-    for late in found.refused:
-        app.advise(
+        app.say_wrapped(f"{event}; you trust each other now")
+    _print_member_changes(app, latest_news.members)
+    for role_change in latest_news.roles:
+        app.say_wrapped(
+            sanitized(f"{role_change.admin} changed your role in {role_change.circle} to {role_change.role}")
+        )
+    for removal in latest_news.refused:
+        app.say_wrapped(
             sanitized(
-                f"{late.remover} tried to remove {', '.join(late.people)} from {late.circle};"
-                f" this machine refused that, because {late.remover} had been removed or demoted"
+                f"{removal.remover} tried to remove {', '.join(removal.people)} from {removal.circle};"
+                f" this machine refused that, because {removal.remover} had been removed or demoted"
             )
         )
-    for one in found.trusting:
-        name = claimed_name(one.name) if one.name else key_ref(one.id)
-        app.advise(f"{name} trusts you; to trust them back: {typed('trust {}', key_ref(one.id))}")
-    numbered = not following and remember_items(app.home, [id_of(line.item) for line in found.lines])
-    for number, line in enumerate(found.lines, 1):
-        print_news(line, line_number(number, len(found.lines)) if numbered else "")
+    for truster in latest_news.trusting:
+        name = claimed_name(truster.name) if truster.name else key_ref(truster.id)
+        app.say_wrapped(f"{name} trusts you; to trust them back: {typed('trust {}', key_ref(truster.id))}")
+    numbered = not following and remember_items(
+        app.home, [listed_id(line.item) for line in latest_news.lines]
+    )
+    for number, line in enumerate(latest_news.lines, 1):
+        print_news(line, line_number(number, len(latest_news.lines)) if numbered else "")
 
 
-def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
+def _print_member_changes(app: App, changes: Sequence[MemberChange]) -> None:
     newcomers: dict[str, list[str]] = {}
-    for one in changes:
-        name, circle = claimed_name(one.name) if one.claimed else sanitized(one.name), sanitized(one.circle)
-        if one.present:
-            newcomers.setdefault(circle, []).append("you" if one.own else name)
+    for change in changes:
+        name, circle = (
+            claimed_name(change.name) if change.claimed else sanitized(change.name),
+            sanitized(change.circle),
+        )
+        if change.present:
+            newcomers.setdefault(circle, []).append("you" if change.own else name)
             continue
-        cause = sanitized(replace(one, name=name).cause)
-        if one.own or one.added_by or not (cause or one.asked):
-            out = "you are" if one.own else f"{name} is"
-            app.advise(f"{out} no longer in {circle}" + (f": {cause}" if cause else ""))
+        cause = sanitized(replace(change, name=name).cause)
+        if change.own or change.added_by or not (cause or change.asked):
+            subject = "you are" if change.own else f"{name} is"
+            app.say_wrapped(f"{subject} no longer in {circle}" + (f": {cause}" if cause else ""))
         else:
-            app.advise(f"{cause} from {circle}" if cause else f"{name} has left {circle}")
-        if one.ends_links:
-            app.advise(f"the links to {circle} no longer work; make a new one for newcomers")
-        if one.trusted:
-            untrust = typed("untrust {}", key_ref(one.id))
-            app.advise(f"{name} still reads all that you publish to trusted people; to end that: {untrust}")
+            app.say_wrapped(f"{cause} from {circle}" if cause else f"{name} has left {circle}")
+        if change.ends_links:
+            app.say_wrapped(f"the links to {circle} no longer work; make a new one for newcomers")
+        if change.trusted:
+            untrust_command = typed("untrust {}", key_ref(change.id))
+            app.say_wrapped(
+                f"{name} still reads all that you publish to trusted people; to end that: {untrust_command}"
+            )
     for circle, names in newcomers.items():
-        app.advise(f"{', '.join(names)} joined {circle}")
+        app.say_wrapped(f"{', '.join(names)} joined {circle}")
 
 
-def _mark_seen(app: App, found: News, circle: str | None) -> None:
-    entries = tuple(line.item.item for line in found.lines if line.item.feed)
-    app.client.json(MARK_SEEN, SeenRequest(found.upto, circle, entries or None))
-    if not app.json and (unread := sum(line.count - 1 for line in found.lines if line.feed)):
+def _mark_seen(app: App, latest_news: News, circle: str | None) -> None:
+    entries = tuple(line.item.item for line in latest_news.lines if line.item.feed)
+    app.client.json(MARK_SEEN, SeenRequest(latest_news.upto, circle, entries or None))
+    if not app.json and (unread := sum(line.count - 1 for line in latest_news.lines if line.feed)):
         app.note(f"{count(unread, 'more entry', 'more entries')} to read: {typed('feed read --unread')}")

@@ -14,18 +14,18 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.saving import mark_download, safe_name, save
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.saving import mark_download, safe_name, save_file
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
 from pkn_system import system
 
-_PREFIX = "pkn-open-"
-_KEPT_SECONDS = 24 * 3600
+_TEMP_FOLDER_PREFIX = "pkn-open-"
+_MAX_COPY_AGE_SECONDS = 24 * 3600
 """Age after which `pkn open` deletes a copy. Until then a program may still read it."""
-_ENDINGS = {
+_SAFE_SUFFIXES = {
     "application/pdf": (".pdf",),
     "application/ogg": (".ogg", ".oga", ".ogv"),
     "application/epub+zip": (".epub",),
@@ -77,17 +77,17 @@ def open_item(app: App, item: str) -> None:
     deletes.
     """
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
-    name = _name(item, detail)
-    opener = _opener()
-    _tidy()
-    folder = Path(tempfile.mkdtemp(prefix=_PREFIX))
+    name = _choose_file_name(item, detail)
+    opener = _find_opener()
+    _delete_old_copies()
+    folder = Path(tempfile.mkdtemp(prefix=_TEMP_FOLDER_PREFIX))
     path = folder / name
     try:
         with (
-            StatusLine("fetching", enabled=not app.json) as line,
+            StatusLine("fetching", enabled=not app.json) as status_line,
             app.client.open(PAYLOAD.of(item)) as content,
         ):
-            save(str(path), line.watched(content.pieces(), content.size))
+            save_file(str(path), status_line.track_transfer(content.pieces(), content.size))
         mark_download(path, app.note)
         path.chmod(0o400)
     except BaseException:
@@ -100,7 +100,7 @@ def open_item(app: App, item: str) -> None:
         app.say(f"{sanitized(str(path))}  {size(detail.size)}")
 
 
-def _name(item: str, detail: ItemDetail) -> str:
+def _choose_file_name(item: str, detail: ItemDetail) -> str:
     """Return a harmless file name with a suffix of its type.
 
     Raises:
@@ -110,19 +110,21 @@ def _name(item: str, detail: ItemDetail) -> str:
         raise Failure(
             "no-payload", f"'{detail.title}' has no content", f"to read it: {typed('show {}', item)}"
         )
-    endings = _ENDINGS.get((detail.media_type or "").partition(";")[0].strip())
-    if endings is None:
+    suffixes = _SAFE_SUFFIXES.get((detail.media_type or "").partition(";")[0].strip())
+    if suffixes is None:
         raise Failure(
             "could-run",
             f"pkn does not open {detail.media_type or 'this type'}, because it could run",
             f"to save it: {typed('get {} --save', item)}",
         )
     name = Path(safe_name(detail.name or detail.title))
-    ending = name.suffix.lower()
-    return name.name if ending in endings else safe_name(name.stem if detail.name else name.name, endings[0])
+    suffix = name.suffix.lower()
+    return (
+        name.name if suffix in suffixes else safe_name(name.stem if detail.name else name.name, suffixes[0])
+    )
 
 
-def _opener() -> Callable[[Path], None]:
+def _find_opener() -> Callable[[Path], None]:
     try:
         return system.file_opener()
     except FileNotFoundError as error:
@@ -133,11 +135,11 @@ def _opener() -> Callable[[Path], None]:
         ) from None
 
 
-def _tidy() -> None:
+def _delete_old_copies() -> None:
     """Delete copies that are older than a day."""
-    for folder in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
+    for folder in Path(tempfile.gettempdir()).glob(f"{_TEMP_FOLDER_PREFIX}*"):
         with suppress(OSError):
-            is_old = folder.lstat().st_mtime < time.time() - _KEPT_SECONDS  # noqa: TID251
+            is_old = folder.lstat().st_mtime < time.time() - _MAX_COPY_AGE_SECONDS  # noqa: TID251
             if is_old and not folder.is_symlink() and system.is_own(folder):
                 for copy in folder.iterdir():
                     copy.chmod(0o700)  # Windows deletes no read-only file

@@ -7,17 +7,17 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import ago, fetched, moment, size
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.people import advice_on_strangers, standing
-from pkn_cli.output.reach import reach_fields, way_to
+from pkn_cli.output.amounts import ago, format_fetch_progress, format_time, size
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.people import advice_on_strangers, relationship_label
+from pkn_cli.output.reach import describe_connection, reach_fields
 from pkn_cli.output.references import device_ref, key_ref, person_name
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, PeerAddress, Peers, PeerState
 
-_ANNOUNCED = {
+_ANNOUNCEMENT_TEXTS = {
     Announcement.OFF: "off ({command} turns it on)",
     Announcement.WAITING: "sent; no result yet",
     Announcement.SEEN: "sent; this does not show that the network passes it on",
@@ -42,35 +42,37 @@ def peers(app: App, device: str | None) -> None:
     network, and what to try.
     """
     if device is None:
-        known = app.answer(PEERS)
-        _print_all(app, known)
-        _print_obstacles(app, known)
+        listing = app.call_for_result(PEERS)
+        _print_peers(app, listing)
+        _print_obstacles(app, listing)
         return
     try:
-        print_peer(app.answer(PEER.of(device)))
+        print_peer(app.call_for_result(PEER.of(device)))
     except Failure as failure:
         if failure.code != ErrorCode.AMBIGUOUS or app.json or not failure.candidates:
             raise
         for candidate in failure.candidates:
-            print_peer(app.answer(PEER.of(candidate.ref)))
+            print_peer(app.call_for_result(PEER.of(candidate.ref)))
             app.say("")
 
 
-def _print_all(app: App, known: Peers) -> None:
-    if not known.peers:
-        announced = "off, by the setting hidden" if known.hidden else _ANNOUNCED[known.announcement]
+def _print_peers(app: App, listing: Peers) -> None:
+    if not listing.peers:
+        announcement_text = (
+            "off, by the setting hidden" if listing.hidden else _ANNOUNCEMENT_TEXTS[listing.announcement]
+        )
         app.say("No peers yet.")
-        hint = known.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's machine"
+        hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's machine"
         # An alert has the cause, and other advice would mislead.
         print_fields(
             [
-                ("listens on", sanitized(", ".join(known.listen)) or "no address"),
+                ("listens on", sanitized(", ".join(listing.listen)) or "no address"),
                 (
                     "announcement",
-                    "" if known.alerts else announced.format(command=typed("config set mdns true")),
+                    "" if listing.alerts else announcement_text.format(command=typed("config set mdns true")),
                 ),
-                *reach_fields(None if known.alerts or known.unreached else known.reach),
-                ("try", "" if known.alerts or known.unreached else sanitized(hint)),
+                *reach_fields(None if listing.alerts or listing.unreached else listing.reach),
+                ("try", "" if listing.alerts or listing.unreached else sanitized(hint)),
             ]
         )
         return
@@ -81,41 +83,43 @@ def _print_all(app: App, known: Peers) -> None:
                 device_ref(peer.device),
                 person_name(peer.petname, peer.name),
                 key_ref(peer.author) if peer.author else "",
-                standing(peer),
-                _state(peer),
-                _rtt(peer),
+                relationship_label(peer),
+                _describe_state(peer),
+                _format_rtt(peer),
                 peer.items,
                 peer.found.value,
             ]
-            for peer in known.peers
+            for peer in listing.peers
         ],
         flexible=1,
-        spare=(7, 5, 6, 2),
+        droppable=(7, 5, 6, 2),
     )
-    if known.reach is not None and not (known.alerts or known.unreached):
-        advice = f"; {known.reach.advice}" if known.reach.advice else ""
-        app.advise(sanitized(f"From the internet: {known.reach.summary}{advice}"))
+    if listing.reach is not None and not (listing.alerts or listing.unreached):
+        advice = f"; {listing.reach.advice}" if listing.reach.advice else ""
+        app.say_wrapped(sanitized(f"From the internet: {listing.reach.summary}{advice}"))
 
 
-def _print_obstacles(app: App, known: Peers) -> None:
+def _print_obstacles(app: App, listing: Peers) -> None:
     """Print to standard error, so that scripts find the table alone."""
-    if advice := advice_on_strangers(known.peers):
+    if advice := advice_on_strangers(listing.peers):
         app.note(advice)
-    for peer in known.unreached:
+    for peer in listing.unreached:
         name = peer.name or "A computer"
         app.note(f"{name} was seen on this network {ago(peer.seen)}, but not reached")
-        app.note(f"  {_outcome(peer.address_book[0])}")
-    for alert in known.alerts:
+        app.note(f"  {_describe_address(peer.address_book[0])}")
+    for alert in listing.alerts:
         app.note(f"{alert.text}; {alert.next or alert.hint}")
-    if known.peers and known.hint:
-        app.note(f"this network: {known.hint}")
+    if listing.peers and listing.hint:
+        app.note(f"this network: {listing.hint}")
 
 
-def _outcome(entry: PeerAddress) -> str:
-    parts = [f"connected {ago(entry.worked)}"] if entry.worked else []
-    if entry.failing:
-        parts += [f"failed {ago(entry.failed or 0)}: {entry.error}", entry.hint]
-    return sanitized(f"{entry.address} ({entry.origin}) {'; '.join(filter(None, parts)) or 'not tried'}")
+def _describe_address(peer_address: PeerAddress) -> str:
+    parts = [f"connected {ago(peer_address.worked)}"] if peer_address.worked else []
+    if peer_address.failing:
+        parts += [f"failed {ago(peer_address.failed or 0)}: {peer_address.error}", peer_address.hint]
+    return sanitized(
+        f"{peer_address.address} ({peer_address.origin}) {'; '.join(filter(None, parts)) or 'not tried'}"
+    )
 
 
 def print_peer(peer: Peer) -> None:
@@ -125,16 +129,16 @@ def print_peer(peer: Peer) -> None:
             ("device", sanitized(peer.device)),
             ("name", person_name(peer.petname, peer.name)),
             ("person", sanitized(peer.author or "not known yet")),
-            ("trust", standing(peer)),
-            ("state", _state(peer)),
-            ("last seen", "" if peer.last_seen is None else moment(peer.last_seen)),
-            ("round trip", _rtt(peer)),
+            ("trust", relationship_label(peer)),
+            ("state", _describe_state(peer)),
+            ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
+            ("round trip", _format_rtt(peer)),
             ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
-            *(("address", _outcome(entry)) for entry in peer.address_book),
+            *(("address", _describe_address(peer_address)) for peer_address in peer.address_book),
             ("found", peer.found.value),
             ("version", sanitized(peer.version or "")),
             ("items here", str(peer.items)),
-            ("fetching", fetched(peer.fetching)),
+            ("fetching", format_fetch_progress(peer.fetching)),
             ("received", size(peer.bytes_in)),
             ("sent", size(peer.bytes_out)),
             ("problem", sanitized(peer.problem or "")),
@@ -142,11 +146,11 @@ def print_peer(peer: Peer) -> None:
     )
 
 
-def _state(peer: Peer) -> str:
+def _describe_state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
-        return f"online, {way_to(peer)}" if peer.way else "online"
+        return f"online, {describe_connection(peer)}" if peer.way else "online"
     return "not connected" if peer.last_seen is None else f"seen {ago(peer.last_seen)}"
 
 
-def _rtt(peer: Peer) -> str:
+def _format_rtt(peer: Peer) -> str:
     return "" if peer.rtt_ms is None else f"{peer.rtt_ms:.1f} ms"

@@ -6,10 +6,10 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.people import print_person, seen, standing
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.people import describe_last_seen, print_person, relationship_label
 from pkn_cli.output.references import person_name, person_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
 
@@ -27,40 +27,40 @@ def people(app: App, person: str | None) -> None:
     A name that people gave themselves is marked as claimed.
     """
     if person is not None:
-        print_person(app.answer(PERSON.of(person)))
+        print_person(app.call_for_result(PERSON.of(person)))
     else:
-        _print_all(app, app.answer(PEOPLE))
+        _print_people(app, app.call_for_result(PEOPLE))
 
 
-def _print_all(app: App, known: People) -> None:
-    if not known.people:
+def _print_people(app: App, listing: People) -> None:
+    if not listing.people:
         app.note(f"no people yet; {typed('peers')} shows who is near")
         return
     print_table(
         ["person", "name", "trust", "items", "devices", "seen", "vouched"],
         [
             [
-                person_ref(one.id, one.petname),
-                _called(one),
-                "self" if one.trust is Trust.SELF else _standing(one),
-                one.items,
-                one.devices,
-                seen(one).removeprefix("seen "),
-                "by you" if one.vouched else "",
+                person_ref(person.id, person.petname),
+                _display_name(person),
+                "self" if person.trust is Trust.SELF else _describe_trust(person),
+                person.items,
+                person.devices,
+                describe_last_seen(person).removeprefix("seen "),
+                "by you" if person.vouched else "",
             ]
-            for one in known.people
+            for person in listing.people
         ],
         flexible=1,
-        soft=(0, 2),
-        spare=(6, 4, 3),
+        shrinkable=(0, 2),
+        droppable=(6, 4, 3),
     )
 
 
-def _called(person: Person) -> str:
+def _display_name(person: Person) -> str:
     if person.trust is not Trust.SELF:
         return person_name(person.petname, person.name)
     return f"{sanitized(person.name or '')} (you)".strip()
 
 
-def _standing(one: Person) -> str:
-    return standing(one) + (", summaries false" if one.doubted else "")
+def _describe_trust(person: Person) -> str:
+    return relationship_label(person) + (", summaries false" if person.doubted else "")

@@ -11,19 +11,19 @@ from typing import Any
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm, widening
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm, send_confirming_readers
 from pkn_cli.context import App
 from pkn_cli.descriptors import is_descriptor, path_for_daemon
-from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
-from pkn_cli.output.advised import shell_command, typed
+from pkn_cli.error_reporting import print_failure
+from pkn_cli.failures import Exit, Failure, ReportedFailure, missing_file_failure
+from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reporting import tell
-from pkn_cli.writing import text_from_stdin, text_from_stream, text_given
+from pkn_cli.text_input import text_from_arguments, text_from_stdin, text_from_stream
 from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
@@ -35,7 +35,7 @@ _OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
 """Minus signs and their like, which Unicode does not count as dashes."""
 _MAX_COUNTED_FILES = 100_000
 # Errors that everything after it would meet, too.
-_HOPELESS = frozenset(
+_FATAL_ERROR_CODES = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
 )
 
@@ -105,8 +105,8 @@ def publish(
         raise click.UsageError("--title needs exactly one WHAT")
     if note is not None and not (what and all(map(_URL.fullmatch, what))):
         raise click.UsageError("--note is for bookmarks: give a URL")
-    _check_stray_words(app, what)
-    common = PublishRequest(
+    _check_mistyped_audience(app, what)
+    base_request = PublishRequest(
         text=text_from_stdin() if note == "-" else note,
         fetch=not offline,
         replace_page=replace_page,
@@ -120,27 +120,33 @@ def publish(
         keep_metadata=keep_metadata,
     )
     if len(what) <= 1:
-        _publish(app, common, _source(what[0], what) if what else {"text": text or text_given((), "text")})
+        _publish_source(
+            app,
+            base_request,
+            _parse_source(what[0], what) if what else {"text": text or text_from_arguments((), "text")},
+        )
         return
-    failed = 0
+    failed_count = 0
     for name in what:
         try:
-            _publish(app, common, _source(name, what))
+            _publish_source(app, base_request, _parse_source(name, what))
         except Failure as failure:
             # Wrong usage is wrong for all of them.
-            if failure.code in _HOPELESS or failure.status is Exit.WRONG_USAGE:
+            if failure.code in _FATAL_ERROR_CODES or failure.status is Exit.WRONG_USAGE:
                 raise
-            failed += 1
-            tell(failure, as_json=app.json, about=name)
-    if failed:
-        rest = "; the rest is published" if failed < len(what) else ""
-        raise AlreadyTold(f"{failed} of {len(what)} could not be published{rest}")
+            failed_count += 1
+            print_failure(failure, as_json=app.json, about=name)
+    if failed_count:
+        rest = "; the rest is published" if failed_count < len(what) else ""
+        raise ReportedFailure(f"{failed_count} of {len(what)} could not be published{rest}")
 
 
-def _check_stray_words(app: App, what: tuple[str, ...]) -> None:
+def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
     """Publish nothing if a missing file looks like a slip in --to, since the rest would get other readers."""
-    missing = [word for word in what if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))]
-    if len(missing) == len(what):
+    missing = [
+        word for word in arguments if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))
+    ]
+    if len(missing) == len(arguments):
         return
     for word in missing:
         if _begins_with_dash(word):
@@ -149,7 +155,7 @@ def _check_stray_words(app: App, what: tuple[str, ...]) -> None:
             hint = f"to choose the readers, write {shell_command('--to {}', word.rpartition('=')[2])}"
         else:
             continue
-        raise no_file(word, f"nothing was published; {hint}")
+        raise missing_file_failure(word, f"nothing was published; {hint}")
 
 
 def _begins_with_dash(word: str) -> bool:
@@ -166,17 +172,18 @@ def _is_audience(app: App, word: str) -> bool:
     try:
         app.client.json(ITEMS, ListFilter(audience=word, limit=1))
     except Failure as failure:
-        if failure.code in _HOPELESS:
+        if failure.code in _FATAL_ERROR_CODES:
             raise
         return failure.code == ErrorCode.AMBIGUOUS
     return True
 
 
-def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
+def _publish_source(app: App, request: PublishRequest, source: dict[str, str]) -> None:
     if source.get("text") == "-":
         source["text"] = text_from_stdin()
-    reply = widening(
-        lambda widen: _send_asking(app, replace(common, widen=widen or None), source), yes=common.secret
+    reply = send_confirming_readers(
+        lambda widen: _send_with_confirmation(app, replace(request, widen=widen or None), source),
+        yes=request.secret,
     )
     if app.json:
         # More files may follow, so the command goes on.
@@ -185,61 +192,65 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
     published = read(Published, reply)
     print_published(app, published)
     if published.item != published.id and not published.unchanged:
-        history = typed("history {}", item_ref(published.item))
-        app.note(f"it was published before; this is its next version: {history}")
+        history_command = typed("history {}", item_ref(published.item))
+        app.note(f"it was published before; this is its next version: {history_command}")
 
 
-def _send_asking(
-    app: App, common: PublishRequest, source: dict[str, str], *, is_old: bool = False
+def _send_with_confirmation(
+    app: App, request: PublishRequest, source: dict[str, str], *, is_old_daemon: bool = False
 ) -> JsonObject:
     """Send a request, and ask if it holds keys or covered pictures. The daemon checks the readers first."""
     try:
-        return _send(app, replace(common, can_ask="path" in source and can_ask() and not is_old), source)
+        return _send(
+            app, replace(request, can_ask="path" in source and can_ask() and not is_old_daemon), source
+        )
     except Failure as failure:
         if failure.is_unknown_key("can_ask"):
             # An older daemon is still running.
-            return _send_asking(app, common, source, is_old=True)
+            return _send_with_confirmation(app, request, source, is_old_daemon=True)
         if failure.code != ErrorCode.CONFIDENTIAL or not can_ask():
             raise
         app.note(failure.message)
         confirm("Publish it anyway?", otherwise="it was not published")
-        return _send(app, replace(common, secret=True), source)
+        return _send(app, replace(request, secret=True), source)
 
 
-def _send(app: App, common: PublishRequest, source: dict[str, Any]) -> JsonObject:
-    common = replace(common, fetch=common.fetch and "url" in source)
-    with StatusLine("fetching the page" if common.fetch else "publishing", enabled=not app.json):
-        return app.client.json(PUBLISH, replace(common, **source))
+def _send(app: App, request: PublishRequest, source: dict[str, Any]) -> JsonObject:
+    request = replace(request, fetch=request.fetch and "url" in source)
+    with StatusLine("fetching the page" if request.fetch else "publishing", enabled=not app.json):
+        return app.client.json(PUBLISH, replace(request, **source))
 
 
-def _source(what: str, every: tuple[str, ...]) -> dict[str, str]:
+def _parse_source(argument: str, all_arguments: tuple[str, ...]) -> dict[str, str]:
     """Return the part of the request that says what to publish: a path, a URL, or `-` for standard input."""
-    if what == "-":
+    if argument == "-":
         return {"text": "-"}
-    if is_descriptor(what):
-        return {"text": text_from_stream(what)}
-    path = path_for_daemon(what)
+    if is_descriptor(argument):
+        return {"text": text_from_stream(argument)}
+    path = path_for_daemon(argument)
     if os.path.isdir(path):  # noqa: PTH112
         raise Failure(
             "is-a-folder",
-            f"{what} is a folder with {_count_files(path)}",
-            f"import it with: {typed('import {}', what)}",
+            f"{argument} is a folder with {_describe_file_count(path)}",
+            f"import it with: {typed('import {}', argument)}",
         )
     if os.path.lexists(path):
         return {"path": path}
-    if _URL.fullmatch(what):
-        return {"url": what}
-    words = what if any(map(os.path.lexists, every)) else " ".join(every)
+    if _URL.fullmatch(argument):
+        return {"url": argument}
+    note_text = argument if any(map(os.path.lexists, all_arguments)) else " ".join(all_arguments)
     audience = click.get_current_context().params["audience"]
-    as_note = typed("publish -m {} --to {}", words, audience) if audience else typed("publish -m {}", words)
-    raise no_file(what, f"to publish these words as a note: {as_note}")
+    note_command = (
+        typed("publish -m {} --to {}", note_text, audience) if audience else typed("publish -m {}", note_text)
+    )
+    raise missing_file_failure(argument, f"to publish these words as a note: {note_command}")
 
 
-def _count_files(folder: str) -> str:
-    number = 0
+def _describe_file_count(folder: str) -> str:
+    file_count = 0
     for _, folders, names in os.walk(folder):
         folders[:] = [name for name in folders if not name.startswith(".")]
-        number += sum(not name.startswith(".") for name in names)
-        if number > _MAX_COUNTED_FILES:
+        file_count += sum(not name.startswith(".") for name in names)
+        if file_count > _MAX_COUNTED_FILES:
             return f"more than {_MAX_COUNTED_FILES} files"
-    return count(number, "file")
+    return count(file_count, "file")

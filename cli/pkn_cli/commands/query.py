@@ -13,15 +13,15 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.advised import typed
+from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.hits import corrected, preview, print_hit
-from pkn_cli.output.items import id_of
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.hits import describe_correction, preview_hits, print_hit
+from pkn_cli.output.items import listed_id
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_cli.query_words import check_words
+from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.query import (
     DEFAULT_HITS,
@@ -49,7 +49,7 @@ from pkn_protocol.control.query import (
     context_settings={"ignore_unknown_options": True},
 )
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
-@options.filters(default_limit=DEFAULT_HITS, most=MAX_HITS)
+@options.filters(default_limit=DEFAULT_HITS, maximum=MAX_HITS)
 @options.dates()
 @options.team("Only what is in this team, or private, trusted or public.")
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
@@ -89,7 +89,7 @@ def query(
     Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
     Items with the same text are one result. The best matching comment or answer stands below its item.
     """
-    check_words(app, words)
+    check_query_words(app, words)
     if local and everyone:
         raise click.UsageError("--local and --everyone cannot be used together")
     scope = Scope.LOCAL if local else Scope.EVERYONE if everyone else Scope.HORIZON
@@ -112,21 +112,21 @@ def query(
         patient=timeout * 1000 == DEFAULT_TIMEOUT_MS
         and click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT,
     )
-    result = app.result(QueryResult, _final(app, request))
-    _print(app, result, local=local, timeout=timeout)
+    result = app.read_result(QueryResult, _wait_for_final_result(app, request))
+    _print_result(app, result, local=local, timeout=timeout)
     if scope is Scope.HORIZON and circle is None and not result.peers_asked:
-        _point_to_strangers(app)
+        _advise_on_strangers(app)
     if result.meaning_problem:
         app.note(sanitized(result.meaning_problem))
     elif result.meaning_may_help:
-        from pkn_cli.output.meaning import offer
+        from pkn_cli.output.meaning import meaning_search_hint
 
-        app.note(offer())
+        app.note(meaning_search_hint())
     if result.offered_teams and can_ask() and is_terminal(sys.stdout):
-        _offer_teams(app, result.offered_teams)
+        _offer_team_searches(app, result.offered_teams)
 
 
-def _point_to_strangers(app: App) -> None:
+def _advise_on_strangers(app: App) -> None:
     from pkn_cli.output.people import advice_on_strangers
     from pkn_protocol.control.people import NETWORK
 
@@ -136,27 +136,27 @@ def _point_to_strangers(app: App) -> None:
             app.note(advice)
 
 
-def _offer_teams(app: App, teams: tuple[str, ...]) -> None:
+def _offer_team_searches(app: App, teams: tuple[str, ...]) -> None:
     from pkn_protocol.control.circles import COLLEAGUES_SEE, SET_SEARCHES, SearchesRequest
 
     app.note(f"Your searches can go to your colleagues too. {COLLEAGUES_SEE}")
     for team in teams:
         is_on = click.confirm(f"Send your searches to {sanitized(team)} from now on?", err=True)
         app.client.call(SET_SEARCHES.of(team), SearchesRequest(is_on))
-        change = typed("team searches {} {}", team, "off" if is_on else "on")
-        app.note(f"to change it: {change}")
+        change_command = typed("team searches {} {}", team, "off" if is_on else "on")
+        app.note(f"to change it: {change_command}")
 
 
-def _final(app: App, request: QueryRequest) -> JsonObject:
+def _wait_for_final_result(app: App, request: QueryRequest) -> JsonObject:
     """Return the stream's last result. Until it comes, a terminal shows the first, or the order by words."""
     events = app.client.lines(QUERY, request)
     with StatusLine("searching", enabled=not app.json):
         event = next(events)
     while event["event"] != "final":
         hits = () if app.json else read(QueryResult, event["result"]).hits
-        with preview(hits), StatusLine("", enabled=not app.json) as line:
+        with preview_hits(hits), StatusLine("", enabled=not app.json) as status_line:
             while True:
-                line.update(_progress(event["result"]))
+                status_line.update(_describe_progress(event["result"]))
                 event = next(events)
                 if event["event"] == "final" or event["result"].get("ordering"):
                     break
@@ -164,7 +164,7 @@ def _final(app: App, request: QueryRequest) -> JsonObject:
     return result
 
 
-def _progress(result: JsonObject) -> str:
+def _describe_progress(result: JsonObject) -> str:
     if result.get("ordering"):
         return "ordering by meaning"
     return (
@@ -173,51 +173,55 @@ def _progress(result: JsonObject) -> str:
     )
 
 
-def _print(app: App, result: QueryResult, *, local: bool, timeout: float) -> None:
-    remember_items(app.home, [id_of(hit) for hit in result.hits])
+def _print_result(app: App, result: QueryResult, *, local: bool, timeout: float) -> None:
+    remember_items(app.home, [listed_id(hit) for hit in result.hits])
     for rank, hit in enumerate(result.hits, 1):
         if rank > 1:
             app.say()
         print_hit(rank, hit)
-    asked = f"{result.peers_answered} of {result.peers_asked} peers answered"
+    peers_summary = f"{result.peers_answered} of {result.peers_asked} peers answered"
     gaps = sanitized("; ".join(result.gaps()))
     if result.arriving and not result.hits:
         app.note("not complete: items are still arriving; ask again in a moment")
     elif not result.complete:
-        longer = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
-        app.note(f"not complete: {gaps or asked + ' in time'}; --timeout {longer:g} waits longer")
+        longer_timeout = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
+        app.note(
+            f"not complete: {gaps or peers_summary + ' in time'}; --timeout {longer_timeout:g} waits longer"
+        )
     elif gaps:
         app.note(gaps)
-    is_short = result.colleagues_missed or result.teams_off
-    if (is_short and not result.hits) or ((is_short or result.asked) and is_terminal(sys.stdout)):
+    misses_colleagues = result.colleagues_missed or result.teams_off
+    if (misses_colleagues and not result.hits) or (
+        (misses_colleagues or result.asked) and is_terminal(sys.stdout)
+    ):
         app.note(sanitized("; ".join(result.reach())))
-    meant = _did_you_mean(result)
+    corrections = _describe_corrections(result)
     if not result.hits:
-        alone = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
-        where = asked if result.peers_asked else alone
-        app.note(f"nothing found for {result.query!r}; {meant or result.hint or where}")
-        _offer_question(app, result)
+        no_peers_text = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
+        scope_text = peers_summary if result.peers_asked else no_peers_text
+        app.note(f"nothing found for {result.query!r}; {corrections or result.hint or scope_text}")
+        _suggest_asking_people(app, result)
         return
-    for note in filter(None, (meant, result.hint)):
+    for note in filter(None, (corrections, result.hint)):
         app.note(note)
     if is_terminal(sys.stdout) and result.complete:
-        app.note(f"{count(len(result.hits), 'result')} in {result.elapsed_ms:.0f} ms, {asked}")
-    _offer_question(app, result)
+        app.note(f"{count(len(result.hits), 'result')} in {result.elapsed_ms:.0f} ms, {peers_summary}")
+    _suggest_asking_people(app, result)
 
 
-def _offer_question(app: App, result: QueryResult) -> None:
+def _suggest_asking_people(app: App, result: QueryResult) -> None:
     for audience in result.askable:
-        asking = typed("ask {} --to {} --onward", result.query, audience)
-        app.note(sanitized(f"to ask {'your friends' if audience == 'trusted' else audience}: {asking}"))
+        ask_command = typed("ask {} --to {} --onward", result.query, audience)
+        app.note(sanitized(f"to ask {'your friends' if audience == 'trusted' else audience}: {ask_command}"))
     if result.askable:
         app.note("--onward lets them pass it on to a friend, a colleague or a team, with your name")
 
 
-def _did_you_mean(result: QueryResult) -> str:
+def _describe_corrections(result: QueryResult) -> str:
     return "; ".join(
-        f"{corrected(one)} (--as-typed turns that off)"
-        if one in result.corrected
-        else f"no item has {sanitized(one.word)}, did you mean {sanitized(one.instead)} "
-        f"({count(one.documents, 'item')})?"
-        for one in result.did_you_mean
+        f"{describe_correction(correction)} (--as-typed turns that off)"
+        if correction in result.corrected
+        else f"no item has {sanitized(correction.word)}, did you mean {sanitized(correction.instead)} "
+        f"({count(correction.documents, 'item')})?"
+        for correction in result.did_you_mean
     )

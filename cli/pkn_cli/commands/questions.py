@@ -9,13 +9,13 @@ import click
 from pkn_cli import options
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import age, count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import count, format_age
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.referrals import next_command
-from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_protocol.control.questions import (
     CLOSE,
     GROUP_TITLES,
@@ -31,7 +31,7 @@ from pkn_protocol.control.questions import (
 
 _DEFAULT_LIMIT = 100
 _MAX_LIMIT = 1_000
-_MIN_TITLE = 16
+_MIN_TITLE_WIDTH = 16
 
 
 @click.group("questions", cls=DefaultGroup, default="list")
@@ -53,32 +53,32 @@ def questions() -> None:
 @options.limit(_DEFAULT_LIMIT, _MAX_LIMIT)
 def list_questions(app: App, every: bool, circle: str | None, limit: int) -> None:
     """List the questions that wait, the last active first."""
-    found = app.answer(QUESTIONS, QuestionFilter(every, circle, limit))
-    if not found.questions:
+    listing = app.call_for_result(QUESTIONS, QuestionFilter(every, circle, limit))
+    if not listing.questions:
         app.note("there are no questions" if every else "no question waits; --all lists the others")
-    for number, (group, rows) in enumerate(groupby(found.questions, key=lambda question: question.group)):
+    for number, (group, rows) in enumerate(groupby(listing.questions, key=lambda question: question.group)):
         if number:
             click.echo()
         click.echo(bold(GROUP_TITLES.get(group, sanitized(group))))
         for question in rows:
             _print_row(question)
-    if found.more:
-        app.note(f"--limit N shows {count(found.more, 'more question')}")
+    if listing.more:
+        app.note(f"--limit N shows {count(listing.more, 'more question')}")
 
 
 def _print_row(question: Question) -> None:
     reference = item_ref(question.item)
     asker = "" if question.conversation.own else f"{question.asker_in_words}, "
-    facts = sanitized(f"({question.state}, {asker}{age(question.active)})")
+    facts = sanitized(f"({question.state}, {asker}{format_age(question.active)})")
     title = title_of(question.title)
-    if room := columns():
-        title = clip(title, max(room - display_width(f"{reference}    {facts}"), _MIN_TITLE))
+    if width := terminal_width():
+        title = clip(title, max(width - display_width(f"{reference}    {facts}"), _MIN_TITLE_WIDTH))
     click.echo(f"{accent(reference)}  {title}  {dim(facts)}")
-    for line in filter(None, (_hint(question), next_command(question))):
+    for line in filter(None, (_format_hint(question), next_command(question))):
         click.echo(dim(f"  {sanitized(line)}"))
 
 
-def _hint(question: Question) -> str:
+def _format_hint(question: Question) -> str:
     if question.act not in (PASS_ON, SEND_NOTE):
         return question.hint
     notes = question.passing.because if question.passing and question.act == PASS_ON else ()
@@ -99,7 +99,7 @@ def close(app: App, question: str) -> None:
 
     Its readers see "Closed.", and so do the people to whom it was passed on. The answers stay.
     """
-    closed = app.answer(CLOSE.of(question))
+    closed = app.call_for_result(CLOSE.of(question))
     _print_outcome(app, closed, "is closed")
     app.note(f"to open it again: {typed('questions reopen {}', item_ref(closed.item))}")
 
@@ -112,7 +112,7 @@ def close(app: App, question: str) -> None:
 @click.argument("question")
 def reopen(app: App, question: str) -> None:
     """Open your closed question again."""
-    reopened = app.answer(REOPEN.of(question))
+    reopened = app.call_for_result(REOPEN.of(question))
     _print_outcome(app, reopened, f"is {sanitized(reopened.state)}")
 
 
@@ -126,5 +126,5 @@ def skip(app: App, question: str, undo: bool) -> None:
 
     This holds on all your computers. Nobody else learns of it.
     """
-    skipped = app.answer((UNSKIP if undo else SKIP).of(question))
+    skipped = app.call_for_result((UNSKIP if undo else SKIP).of(question))
     _print_outcome(app, skipped, "is no longer skipped" if undo else "is off your list")

@@ -28,6 +28,6 @@ def rate(app: App, item: str, value: int | None, remove: bool) -> None:
     if remove is (value is not None):
         raise click.UsageError("give a rating from 1 to 5, or --remove")
     if value is None:
-        print_remark(app, app.answer(UNRATE.of(item)), "rating removed")
+        print_remark(app, app.call_for_result(UNRATE.of(item)), "rating removed")
     else:
         print_remark(app, send_remark(app, RATE, item, RatingRequest(value)), f"rated {value} of 5")

@@ -6,8 +6,8 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.numbers import remember_items
-from pkn_cli.output.items import id_of, print_items
+from pkn_cli.line_numbers import remember_items
+from pkn_cli.output.items import listed_id, print_items
 from pkn_protocol.control.discovering import DEFAULT_RELATED, MAX_RELATED, RELATED, RelatedFilter
 
 
@@ -30,9 +30,9 @@ def related(app: App, item: str, limit: int) -> None:
 
     Your daemon compares the most distinctive words of the summaries on this machine. It asks no peer.
     """
-    found = app.answer(RELATED.of(item), RelatedFilter(limit=limit))
-    if found.items:
-        ids = [id_of(one) for one in found.items]
-        print_items(found.items, numbered=remember_items(app.home, ids))
+    listing = app.call_for_result(RELATED.of(item), RelatedFilter(limit=limit))
+    if listing.items:
+        ids = [listed_id(summary) for summary in listing.items]
+        print_items(listing.items, numbered=remember_items(app.home, ids))
     else:
         app.note("no similar items on this machine")

@@ -10,25 +10,25 @@ from contextlib import ExitStack, contextmanager, suppress
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting
 from pkn_cli.last_start import last_options
 from pkn_cli.offline import repair_offline
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import count, moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import count, format_time
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reviewing import tell_of_pause
+from pkn_cli.sharing_review import print_sharing_paused
 from pkn_cli.starting import start_daemon, stop_daemon
 from pkn_protocol.control.status import STATUS
 from pkn_system import system
 
-_PATIENCE_SECONDS = 10.0
-_PAUSE_SECONDS = 0.1
+_RETRY_TIMEOUT_SECONDS = 10.0
+_RETRY_DELAY_SECONDS = 0.1
 _MAX_LISTED_NAMES = 20
 """Most titles and files on a terminal; --json has up to 1,000."""
 
@@ -49,40 +49,40 @@ def repair(app: App, yes: bool) -> None:
     again, and fetches what is missing from your peers.
     """
     with StatusLine("reading the database", enabled=not app.json):
-        found = repair_offline(app, "check")
-    if found["problem"] is None and not _refuses_writes(app):
-        _tell(app, {**found, "started": False})
+        report = repair_offline(app, "check")
+    if report["problem"] is None and not _is_refusing_writes(app):
+        _print_report(app, {**report, "started": False})
         return
     if not yes:
-        _ask(found["problem"])
-    with _turn(app):
-        found = _repair(app)
+        _confirm_repair(report["problem"])
+    with _repair_lock(app):
+        report = _stop_and_repair(app)
         failure: Failure | None = None
         try:
             start_daemon(app, last_options(app))
         except Failure as error:
             failure = error
-        _tell(app, {**found, "started": failure is None})
-        if found["repaired"]:
-            tell_of_pause(app)
+        _print_report(app, {**report, "started": failure is None})
+        if report["repaired"]:
+            print_sharing_paused(app)
     if failure is not None:
         raise failure
 
 
 @contextmanager
-def _turn(app: App) -> Iterator[None]:
+def _repair_lock(app: App) -> Iterator[None]:
     """Wait for another repair of this home. Otherwise one stops the daemon that the other is starting."""
-    with ExitStack() as held:
+    with ExitStack() as stack:
         # If the home takes no file, the repair says why.
         with suppress(OSError), StatusLine("waiting for another repair", enabled=not app.json):
             descriptor = system.open_descriptor(app.home / "repair.lock", os.O_RDWR | os.O_CREAT)
-            held.callback(os.close, descriptor)
-            while not _lock(descriptor):
-                time.sleep(_PAUSE_SECONDS)
+            stack.callback(os.close, descriptor)
+            while not _try_lock(descriptor):
+                time.sleep(_RETRY_DELAY_SECONDS)
         yield
 
 
-def _lock(descriptor: int) -> bool:
+def _try_lock(descriptor: int) -> bool:
     try:
         system.lock_file(descriptor)
     except BlockingIOError:
@@ -90,9 +90,9 @@ def _lock(descriptor: int) -> bool:
     return True
 
 
-def _repair(app: App) -> JsonObject:
+def _stop_and_repair(app: App) -> JsonObject:
     """Stop the daemon and repair. A daemon that is just starting ends by itself when it meets the damage."""
-    deadline = time.monotonic() + _PATIENCE_SECONDS  # noqa: TID251
+    deadline = time.monotonic() + _RETRY_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         try:
             stop_daemon(app)
@@ -101,10 +101,10 @@ def _repair(app: App) -> JsonObject:
         except Failure as failure:
             if not (isinstance(failure, Starting) or failure.code == "busy") or time.monotonic() > deadline:  # noqa: TID251
                 raise
-            time.sleep(_PAUSE_SECONDS)
+            time.sleep(_RETRY_DELAY_SECONDS)
 
 
-def _refuses_writes(app: App) -> bool:
+def _is_refusing_writes(app: App) -> bool:
     """Tell whether the daemon met damage that has gone since, as after a disk was away."""
     try:
         return bool(app.client.json(STATUS).get("damaged"))
@@ -114,56 +114,56 @@ def _refuses_writes(app: App) -> bool:
         return failure.code == "store-damaged"
 
 
-def _ask(problem: str | None) -> None:
-    what = f"the database is damaged ({sanitized(problem or 'as pknd says')})"
+def _confirm_repair(problem: str | None) -> None:
+    message = f"the database is damaged ({sanitized(problem or 'as pknd says')})"
     if not can_ask():
         raise Failure(
             "usage",
-            f"{what}, and there is no terminal to ask on",
+            f"{message}, and there is no terminal to ask on",
             f"repair it with: {typed('repair --yes')}",
             status=Exit.WRONG_USAGE,
         )
-    confirm(f"{what[:1].upper()}{what[1:]}. Stop pknd and repair it?", otherwise="nothing was changed")
+    confirm(f"{message[:1].upper()}{message[1:]}. Stop pknd and repair it?", otherwise="nothing was changed")
 
 
-def _tell(app: App, found: JsonObject) -> None:
+def _print_report(app: App, report: JsonObject) -> None:
     if app.json:
-        app.print_json(found)
+        app.print_json(report)
         return
-    if not found["repaired"]:
+    if not report["repaired"]:
         app.say("The database is sound; nothing was changed")
         return
-    app.say(f"The database was damaged ({sanitized(found['problem'])}) and is repaired")
-    if found["saved"] is None:
+    app.say(f"The database was damaged ({sanitized(report['problem'])}) and is repaired")
+    if report["saved"] is None:
         return
-    app.say(f"{count(found['items'], 'item')} recovered: {_sources(found)}")
-    for number, whose in ((found["missing_own"], "yours"), (found["missing_others"], "others")):
+    app.say(f"{count(report['items'], 'item')} recovered: {_describe_sources(report)}")
+    for number, owner in ((report["missing_own"], "yours"), (report["missing_others"], "others")):
         if number:
-            app.say(f"{count(number, 'record')} of {whose} cannot be read; pknd asks your peers for them")
-    if found["missing_own"] is None:
+            app.say(f"{count(number, 'record')} of {owner} cannot be read; pknd asks your peers for them")
+    if report["missing_own"] is None:
         app.say("The number of missing records is unknown; pknd asks your peers for theirs")
-    _list("Items without their text", found["texts"])
-    _list("Missing items that you can import again", found["sources"])
-    if found["trust_as_of"] is not None:
-        as_of = moment(found["trust_as_of"])
+    _print_names("Items without their text", report["texts"])
+    _print_names("Missing items that you can import again", report["sources"])
+    if report["trust_as_of"] is not None:
+        as_of = format_time(report["trust_as_of"])
         app.say(f"Your list of trusted people is from {as_of}; to check it: {typed('people')}")
-    elif found["set_up_as_of_backup"]:
+    elif report["set_up_as_of_backup"]:
         app.say(f"Your list of trusted people may be out of date; to check it: {typed('people')}")
-    app.say(f"The damaged files are in {sanitized(found['saved'])}")
+    app.say(f"The damaged files are in {sanitized(report['saved'])}")
     app.say("They still contain retracted texts: delete them when nothing is missing any more")
 
 
-def _sources(found: JsonObject) -> str:
-    read = f"{count(found['salvaged'], 'record')} read from the damaged file"
-    if found["backup"] is None:
-        return f"{read}; there was no backup"
-    return f"{found['from_backup']} from the backup of {moment(found['backup'])}, {read}"
+def _describe_sources(report: JsonObject) -> str:
+    salvaged_text = f"{count(report['salvaged'], 'record')} read from the damaged file"
+    if report["backup"] is None:
+        return f"{salvaged_text}; there was no backup"
+    return f"{report['from_backup']} from the backup of {format_time(report['backup'])}, {salvaged_text}"
 
 
-def _list(about: str, names: Sequence[str]) -> None:
+def _print_names(heading: str, names: Sequence[str]) -> None:
     if not names:
         return
-    click.echo(f"{about}:")
+    click.echo(f"{heading}:")
     for name in names[:_MAX_LISTED_NAMES]:
         click.echo(f"  {sanitized(name)}")
     if len(names) > _MAX_LISTED_NAMES:

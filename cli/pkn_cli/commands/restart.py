@@ -7,11 +7,11 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.last_start import last_options, running_options
 from pkn_cli.offline import settings_offline
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.service.calls import call
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.service.calls import run_manager
 from pkn_cli.service.manager import system_unit_of
 from pkn_cli.service.ownership import take_over_command
-from pkn_cli.starting import is_new, restart_system_unit, start_daemon, stop_daemon
+from pkn_cli.starting import is_new_home, restart_system_unit, start_daemon, stop_daemon
 from pkn_protocol.control.status import Status
 
 
@@ -25,7 +25,7 @@ def restart(app: App) -> None:
     try:
         options, stopped = running_options(app), True
     except NotRunning as failure:
-        if isinstance(failure, Starting) or is_new(app.home):
+        if isinstance(failure, Starting) or is_new_home(app.home):
             raise
         options, stopped = last_options(app, for_up=True), False
     # A mistake in the file must not leave the user without a daemon.
@@ -37,14 +37,14 @@ def restart(app: App) -> None:
         reply, started = start_daemon(app, options)
         if unit:
             app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")
-    status = app.result(Status, {**reply, "stopped": stopped, "started": started})
-    where = ", ".join(status.listen) or "no address"
-    app.say(sanitized(f"pknd {status.version} has {'re' * stopped}started, and listens on {where}"))
+    status = app.read_result(Status, {**reply, "stopped": stopped, "started": started})
+    addresses = ", ".join(status.listen) or "no address"
+    app.say(sanitized(f"pknd {status.version} has {'re' * stopped}started, and listens on {addresses}"))
 
 
 def _is_active(unit: str) -> bool:
     try:
-        call("systemctl", "is-active", unit)
+        run_manager("systemctl", "is-active", unit)
     except Failure:
         return False
     return True

@@ -9,18 +9,18 @@ import time
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
+from pkn_cli.backup_process import run_backup
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
-from pkn_cli.descriptors import readable_by_daemon
-from pkn_cli.failures import Failure, no_file
-from pkn_cli.output.advised import typed
+from pkn_cli.descriptors import input_path_for_daemon
+from pkn_cli.failures import Failure, missing_file_failure
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reviewing import tell_of_pause
-from pkn_cli.saving_home import run_backup
+from pkn_cli.sharing_review import print_sharing_paused
 
 
 @command(
@@ -46,17 +46,19 @@ def restore(app: App, file: str, yes: bool) -> None:
     each peer connects to only one of them. Nothing is lost by that.
     """
     if not os.path.lexists(file):
-        undo = typed("trash restore {}", file)
-        raise no_file(file, f"to bring a page back from the trash: {undo}", what="backup file")
-    path = readable_by_daemon(file)
+        trash_command = typed("trash restore {}", file)
+        raise missing_file_failure(
+            file, f"to bring a page back from the trash: {trash_command}", noun="backup file"
+        )
+    path = input_path_for_daemon(file)
     replace, secret = yes, ""
     while True:
         try:
-            done = _restore(app, path, replace=replace, secret=secret)
+            report = _restore(app, path, replace=replace, secret=secret)
             break
         except Failure as failure:
             if failure.code == "secret-needed" and not secret:
-                secret = _asked_secret(failure.message)
+                secret = _ask_for_secret(failure.message)
             elif failure.code == "home-not-empty" and can_ask():
                 confirm(
                     f"{app.home} is not empty. Move its data aside and restore?",
@@ -65,45 +67,47 @@ def restore(app: App, file: str, yes: bool) -> None:
                 replace = True
             elif failure.code == "wrong-words" and can_ask():
                 click.echo(sanitized(f"{failure.message}; {failure.hint}"), err=True)
-                secret = _asked_secret("")
+                secret = _ask_for_secret("")
             elif failure.code == "home-in-use":
                 hint = f"stop your daemon first with {typed('down')}, or let the repair end"
                 raise Failure(failure.code, failure.message, hint) from None
             else:
                 raise
     if app.json:
-        app.print_json(done)
+        app.print_json(report)
         return
-    made = time.strftime("%Y-%m-%d %H:%M", time.localtime(int(done["made"]) / 1000))
-    app.say(f"{count(int(done['items']), 'item')} of yours restored, as of {made}")
-    if done["aside"]:
-        app.say(f"The earlier data is in {sanitized(str(done['aside']))}")
-    for folder in done["dropped"]:
-        app.advise(f"{folder} was on another system, so pkn no longer follows it or puts backups there")
-    if done["newer"]:
-        app.advise(f"There is a newer backup, which lacks some files: {done['newer']}")
-    if done["trusted"]:
-        app.advise(f"You trusted these people then, which may be out of date: {', '.join(done['trusted'])}")
+    backup_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(int(report["made"]) / 1000))
+    app.say(f"{count(int(report['items']), 'item')} of yours restored, as of {backup_time}")
+    if report["aside"]:
+        app.say(f"The earlier data is in {sanitized(str(report['aside']))}")
+    for folder in report["dropped"]:
+        app.say_wrapped(f"{folder} was on another system, so pkn no longer follows it or puts backups there")
+    if report["newer"]:
+        app.say_wrapped(f"There is a newer backup, which lacks some files: {report['newer']}")
+    if report["trusted"]:
+        app.say_wrapped(
+            f"You trusted these people then, which may be out of date: {', '.join(report['trusted'])}"
+        )
     app.say(f"Next: {typed('up')} starts your daemon")
-    tell_of_pause(app)
+    print_sharing_paused(app)
 
 
 def _restore(app: App, path: str, *, replace: bool, secret: str) -> JsonObject:
     return run_backup(app, "restore", ["--file", path, *(["--replace"] if replace else [])], secret=secret)
 
 
-def _asked_secret(why: str) -> str:
+def _ask_for_secret(reason: str) -> str:
     """Ask for the recovery words or the passphrase, on a terminal or from standard input.
 
     Raises:
         Failure: standard input is empty.
     """
     if not can_ask():
-        given = sys.stdin.read()
-        if not given.strip():
-            raise Failure("secret-needed", why, "give them on standard input")
-        return given
-    if why:
-        click.echo(sanitized(why), err=True)
+        stdin_text = sys.stdin.read()
+        if not stdin_text.strip():
+            raise Failure("secret-needed", reason, "give them on standard input")
+        return stdin_text
+    if reason:
+        click.echo(sanitized(reason), err=True)
     secret: str = click.prompt("Words or passphrase", hide_input=True, err=True)
     return secret

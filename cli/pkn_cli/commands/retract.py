@@ -31,7 +31,7 @@ from pkn_protocol.control.work import RetractRequest
 )
 @options.yes()
 def retract(
-    app: App, what: tuple[str, ...], trash: bool, undo: bool, erase: bool, yes: bool, **given: Any
+    app: App, what: tuple[str, ...], trash: bool, undo: bool, erase: bool, yes: bool, **request_fields: Any
 ) -> None:
     """Delete your own items and comments.
 
@@ -50,8 +50,10 @@ def retract(
     if trash + undo + erase > 1:
         raise click.UsageError("use only one of --trash, --undo and --erase")
     if not undo:
-        delete_items(app, what, RetractRequest(archive=not (erase or trash), trash=trash, **given), yes=yes)
-    elif not what or any(value for name, value in given.items() if name != "last_import"):
+        delete_items(
+            app, what, RetractRequest(archive=not (erase or trash), trash=trash, **request_fields), yes=yes
+        )
+    elif not what or any(value for name, value in request_fields.items() if name != "last_import"):
         raise click.UsageError("--undo takes items, and no other option")
     else:
         restore_items(app, what)

@@ -9,7 +9,7 @@ import click
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import shell_command, typed
+from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.service.manager import (
     ServiceManager,
     daemon_command,
@@ -18,7 +18,7 @@ from pkn_cli.service.manager import (
     service_name,
     system_unit_of,
 )
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pkn_system import system
 
 
@@ -36,7 +36,7 @@ def service() -> None:
 )
 def show(app: App) -> None:
     """Show whether the service is installed."""
-    _show(app, manager_of(app.home))
+    _print_service_state(app, manager_of(app.home))
 
 
 @service.command("install", prints="the service's file.", examples=["pkn service install"])
@@ -50,11 +50,11 @@ def install(app: App) -> None:
     manager = manager_of(app.home)
     _require_home(app)
     manager.install(daemon_command(app.home), errors_file(app.home))
-    if daemon_process(app.home) is None:
+    if find_daemon_pid(app.home) is None:
         from pkn_cli.starting import start_daemon
 
         start_daemon(app, [])
-    _show(app, manager)
+    _print_service_state(app, manager)
     if manager.file.suffix == ".service":
         app.note(f"to run it also while you are logged out: {shell_command('loginctl enable-linger')}")
     elif manager.file.suffix == ".plist":
@@ -70,7 +70,7 @@ def remove(app: App) -> None:
     manager = manager_of(app.home)
     if manager.file.exists():
         manager.remove()
-    _show(app, manager)
+    _print_service_state(app, manager)
 
 
 @service.command(
@@ -84,12 +84,12 @@ def unit(app: App) -> None:
     The unit starts your daemon with the system, as the owner of your home, and needs no login. It takes over
     from a daemon that is already running. The command installs nothing.
     """
-    from pkn_cli.service.systemd import system_unit
+    from pkn_cli.service.systemd import build_system_unit
 
     if system.service_manager != "systemd":
         raise Failure("no-service-manager", "this system has no systemd", f"use: {typed('service install')}")
     _require_home(app)
-    text = system_unit(daemon_command(app.home), app.home, str(app.home.stat().st_uid))
+    text = build_system_unit(daemon_command(app.home), app.home, str(app.home.stat().st_uid))
     name = service_name(app.home)
     file = f"/etc/systemd/system/{name}.service"
     if app.json:
@@ -105,15 +105,17 @@ def _require_home(app: App) -> None:
         raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {typed('up')}")
 
 
-def _show(app: App, manager: ServiceManager) -> None:
-    here, of_system = manager.file.exists(), system_unit_of(app.home)
+def _print_service_state(app: App, manager: ServiceManager) -> None:
+    is_installed, system_unit_file = manager.file.exists(), system_unit_of(app.home)
     if app.json:
-        more = {"system_unit": str(of_system)} if of_system else {}
-        app.print_json({"installed": here, "file": str(manager.file) if here else None, **more})
-    elif of_system and not here:
-        disable = shell_command("sudo systemctl disable {}", of_system.stem)
-        app.say(f"pknd starts with the system: {of_system}; to end that: {disable}")
-    elif here:
+        extra_fields = {"system_unit": str(system_unit_file)} if system_unit_file else {}
+        app.print_json(
+            {"installed": is_installed, "file": str(manager.file) if is_installed else None, **extra_fields}
+        )
+    elif system_unit_file and not is_installed:
+        disable_command = shell_command("sudo systemctl disable {}", system_unit_file.stem)
+        app.say(f"pknd starts with the system: {system_unit_file}; to end that: {disable_command}")
+    elif is_installed:
         app.say(f"pknd starts whenever you log in: {manager.file}")
     else:
         app.say(f"pknd starts only when you type {typed('up')}")

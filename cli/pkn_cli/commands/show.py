@@ -12,15 +12,15 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, size
-from pkn_cli.output.detail import detail_lines, reference_of
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.paging import print_lines
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.detail import detail_lines, shown_version_ref
+from pkn_cli.output.paging import print_paged
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.terminal import columns
-from pkn_cli.sign_offs import note_shown
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import terminal_width
+from pkn_cli.sign_offs import record_shown_text
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import (
     FETCH,
@@ -36,13 +36,13 @@ from pkn_protocol.control.references import FIRST_VERSION, split_version
 from pkn_protocol.control.work import Progress
 from pkn_protocol.file_formats import document_format
 
-_DEFAULT_SECONDS = 5.0
+_DEFAULT_TIMEOUT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
-_LOST = "original-changed"
-_WHOLE_ID = re.compile("[a-z2-7]{52}")
+_LOST_ORIGINAL_CODE = "original-changed"
+_FULL_ID_PATTERN = re.compile("[a-z2-7]{52}")
 # HTML source is not shown.
 _HTML = "text/html"
-_NO_CIRCLES = ("public", "trusted", "private")
+_BUILT_IN_AUDIENCES = ("public", "trusted", "private")
 
 
 @command(
@@ -59,7 +59,7 @@ _NO_CIRCLES = ("public", "trusted", "private")
     help="Show the Nth 50 comments and links to it, counted from the newest.",
 )
 @click.option("--local", is_flag=True, help="Do not ask peers for a missing text.")
-@options.timeout("a text from peers", _DEFAULT_SECONDS)
+@options.timeout("a text from peers", _DEFAULT_TIMEOUT_SECONDS)
 def show(app: App, item: str, every: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 
@@ -69,69 +69,74 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
     through each friend. A terminal shows the newest 50 comments; a pipe gets all.
     """
-    is_read = columns() is not None and not (app.json or every)
-    here = ShowOptions(fetch=False, page=int(is_read) if page is None else page)
+    is_paged = terminal_width() is not None and not (app.json or every)
+    local_options = ShowOptions(fetch=False, page=int(is_paged) if page is None else page)
     # The daemon asks a go-between only if it may fetch.
-    asking = replace(here, fetch=True, timeout_ms=1)
+    fetch_options = replace(local_options, fetch=True, timeout_ms=1)
     try:
-        reply = app.client.json(ITEM.of(item), here)
+        reply = app.client.json(ITEM.of(item), local_options)
     except Failure as failure:
-        if failure.code == ErrorCode.NO_SUCH_ITEM and not local and _WHOLE_ID.search(item):
+        if failure.code == ErrorCode.NO_SUCH_ITEM and not local and _FULL_ID_PATTERN.search(item):
             # A friend's text may link it.
-            reply = app.client.json(ITEM.of(item), asking)
-        elif failure.code == ErrorCode.BAD_REQUEST and page is None and is_read:
+            reply = app.client.json(ITEM.of(item), fetch_options)
+        elif failure.code == ErrorCode.BAD_REQUEST and page is None and is_paged:
             # An older daemon knows no pages.
-            here, asking = replace(here, page=0), replace(asking, page=0)
-            reply = app.client.json(ITEM.of(item), here)
+            local_options, fetch_options = replace(local_options, page=0), replace(fetch_options, page=0)
+            reply = app.client.json(ITEM.of(item), local_options)
         else:
             raise
     detail = read(ItemDetail, reply)
-    if not local and _may_be_far(detail) and split_version(item)[1] is None:
-        reply = app.client.json(ITEM.of(detail.item if detail.heads == (detail.id,) else item), asking)
+    if not local and _should_ask_go_between(detail) and split_version(item)[1] is None:
+        reply = app.client.json(ITEM.of(detail.item if detail.heads == (detail.id,) else item), fetch_options)
         detail = read(ItemDetail, reply)
-    if not local and _is_missing(detail):
+    if not local and _is_text_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
-        reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")
-        _fetch(app, reference, timeout)
-        reply = app.client.json(ITEM.of(reference), here)
+        reference = detail.id + (FIRST_VERSION if shown_version_ref(detail).endswith(FIRST_VERSION) else "")
+        _fetch_text(app, reference, timeout)
+        reply = app.client.json(ITEM.of(reference), local_options)
         detail = read(ItemDetail, reply)
-    if not (local or _is_missing(detail)) and (
+    if not (local or _is_text_missing(detail)) and (
         detail.awaited or len(detail.heads) > max(len(detail.shown), 1)
     ):
         # The daemon waits only once for a text that the reader can do without.
         reply = app.client.json(
-            ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=here.page)
+            ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=local_options.page)
         )
-    detail = app.result(ItemDetail, reply)
-    source = detail.media_type == _HTML and detail.text is not None
+    detail = app.read_result(ItemDetail, reply)
+    is_html_source = detail.media_type == _HTML and detail.text is not None
     if detail.document_text is not None and not detail.spoken:
         detail = replace(detail, text=detail.document_text)
     if detail.spoken and detail.media_type == "text/plain":
         # A pipe gets a transcript as it was written.
-        detail = replace(detail, text=None) if columns() else replace(detail, spoken=())
-    shown = replace(detail, text=None) if source else detail
-    print_lines(detail_lines(shown, every=every, every_link=bool(page), notes=_note_texts(app, detail)))
-    if detail.audience not in _NO_CIRCLES and not _is_missing(detail):
-        note_shown(app, detail.item, detail.shown or (detail.id,))
-    _note_pages(app, detail, here.page)
+        detail = replace(detail, text=None) if terminal_width() else replace(detail, spoken=())
+    printable_detail = replace(detail, text=None) if is_html_source else detail
+    print_paged(
+        detail_lines(
+            printable_detail, show_all=every, all_links=bool(page), notes=_read_answer_notes(app, detail)
+        )
+    )
+    if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
+        record_shown_text(app, detail.item, detail.shown or (detail.id,))
+    _print_paging_hints(app, detail, local_options.page)
     if detail.conversation and detail.conversation.waits:
-        from pkn_cli.output.meaning import offer_for_question
+        from pkn_cli.output.meaning import offer_model_for_question
 
-        offer_for_question(app, detail.id)
+        offer_model_for_question(app, detail.id)
     if detail.unconfirmed_since is not None:
         app.note(f"last confirmed {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
-    if source:
+    if is_html_source:
         app.note(
-            f"the content is a web page; to save it: {typed('get {} -o FILE.html', reference_of(detail))}"
+            "the content is a web page; to save it: "
+            f"{typed('get {} -o FILE.html', shown_version_ref(detail))}"
         )
-    if others := [one for one in detail.recordings if one.item != detail.item]:
-        app.note(f"to play the recording: {typed('open {}', item_ref(others[0].item))}")
-    if detail.enclosures > len(others):
-        app.note(f"to download the recording: {typed('feed get {}', reference_of(detail))}")
+    if other_recordings := [recording for recording in detail.recordings if recording.item != detail.item]:
+        app.note(f"to play the recording: {typed('open {}', item_ref(other_recordings[0].item))}")
+    if detail.enclosures > len(other_recordings):
+        app.note(f"to download the recording: {typed('feed get {}', shown_version_ref(detail))}")
     if detail.lost_original is not None:
-        advice = typed("get {} -o FILE", reference_of(detail))
+        advice = typed("get {} -o FILE", shown_version_ref(detail))
         app.note(f"pkn: {detail.lost_original}; {advice} looks for a copy")
-    elif _is_missing(detail):
+    elif _is_text_missing(detail):
         reason = (
             f": {sanitized(detail.content_problem)}"
             if detail.content_problem
@@ -139,54 +144,56 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         )
         app.note(f"the text is not on this machine{reason}")
     elif detail.document_text or detail.missing_text:
-        what = (
+        explanation = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"
         )
-        app.note(f"{what}; to open it: {typed('open {}', reference_of(detail))}")
+        app.note(f"{explanation}; to open it: {typed('open {}', shown_version_ref(detail))}")
     elif detail.text_state is TextState.NONE and detail.size:
-        app.note(f"the content is not a text; to open it: {typed('open {}', reference_of(detail))}")
+        app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
 
 
-def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
+def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
     """Say how many comments and links the reply lacks, and where the next ones are."""
-    following = max(page, 1) + 1
-    for shown, total, what in (
+    next_page = max(page, 1) + 1
+    for shown_count, total, noun in (
         (len(detail.comments) if page else detail.comment_count, detail.comment_count, "comments"),
         (len(detail.backlinks), detail.backlink_count, "links to it"),
     ):
-        if shown < total:
-            advice = typed("show {} --page {}", reference_of(detail), following)
-            more = f"; for older ones: {advice}" if (following - 1) * PAGE_LENGTH < total else ""
-            app.note(f"there are {total} {what}{more}")
+        if shown_count < total:
+            advice = typed("show {} --page {}", shown_version_ref(detail), next_page)
+            older_hint = f"; for older ones: {advice}" if (next_page - 1) * PAGE_LENGTH < total else ""
+            app.note(f"there are {total} {noun}{older_hint}")
 
 
-def _may_be_far(detail: ItemDetail) -> bool:
+def _should_ask_go_between(detail: ItemDetail) -> bool:
     """Tell whether a go-between may have news of an item, or the items that it links."""
-    is_open = (detail.kind, detail.audience) == ("page", "public") and detail.id != detail.item
+    is_public_page_edit = (detail.kind, detail.audience) == ("page", "public") and detail.id != detail.item
     return detail.id in detail.heads and bool(
-        detail.through or is_open or len(detail.links) > len(detail.linked)
+        detail.through or is_public_page_edit or len(detail.links) > len(detail.linked)
     )
 
 
-def _is_missing(detail: ItemDetail) -> bool:
+def _is_text_missing(detail: ItemDetail) -> bool:
     is_document = document_format(detail.media_type or "", detail.name) is not None
     return detail.text_state is TextState.UNREACHABLE or (is_document and not detail.have_payload)
 
 
-def _fetch(app: App, item: str, seconds: float) -> None:
+def _fetch_text(app: App, item: str, timeout_s: float) -> None:
     """Fetch the text. If that fails, `show` prints the summary."""
-    with StatusLine("fetching", enabled=not app.json) as line:
+    with StatusLine("fetching", enabled=not app.json) as status_line:
         try:
-            for step in app.client.events(FETCH.of(item), Wait(max(round(seconds * 1000), 1))):
-                if isinstance(step, Progress) and step.total:
-                    line.amount(step.done, step.total, f"{size(step.done)} of {size(step.total)}")
+            for event in app.client.events(FETCH.of(item), Wait(max(round(timeout_s * 1000), 1))):
+                if isinstance(event, Progress) and event.total:
+                    status_line.show_amount(
+                        event.done, event.total, f"{size(event.done)} of {size(event.total)}"
+                    )
         except Failure as failure:
-            line.close()
-            if failure.code != _LOST:
+            status_line.close()
+            if failure.code != _LOST_ORIGINAL_CODE:
                 app.note(failure.message)
 
 
-def _note_texts(app: App, question: ItemDetail) -> dict[str, str]:
+def _read_answer_notes(app: App, question: ItemDetail) -> dict[str, str]:
     """Read the notes that came with a question's answers, as far as they are on this machine."""
     ids = [] if app.json else [comment.note.id for comment in question.comments if comment.note]
     notes = {note: app.client.call(ITEM.of(note), ShowOptions(fetch=False)) for note in filter(None, ids)}

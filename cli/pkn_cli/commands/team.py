@@ -6,21 +6,28 @@ from dataclasses import replace
 
 import click
 
-from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
+from pkn_cli.confirmation import confirm, send_with_confirmation
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.mailboxes import confirm_removal, note_guests, place_of, print_mailbox, stop_mailbox, use_mailbox
-from pkn_cli.output.advised import typed
+from pkn_cli.mailboxes import (
+    confirm_admin_removal,
+    parse_mailbox_place,
+    print_guest_requests,
+    print_mailbox,
+    stop_mailbox,
+    use_mailbox,
+)
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.circle_work import work_lines
-from pkn_cli.output.deliveries import with_deliveries
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.joins import note_searches, note_waiting_joins
+from pkn_cli.output.circle_work import work_at_risk_lines
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.deliveries import add_undelivered_changes
+from pkn_cli.output.joins import note_team_searches, note_waiting_joins
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sections import listed_name, section_lines
-from pkn_cli.output.tables import print_table, team_word
+from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.circles import (
@@ -47,7 +54,7 @@ from pkn_protocol.control.circles import (
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 
-_YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
+_YES_OPTION = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
 
 @click.group("team", cls=DefaultGroup, default="list")
@@ -80,8 +87,8 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     With --in, a team's admin makes a section for some of its members. A removal from the team also takes a
     person out of the section.
     """
-    _changed(app, made := app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
-    note_searches(app, made)
+    _print_change(app, circle := app.call_for_result(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
+    note_team_searches(app, circle)
     if not people and team is None:
         app.note(f"to let people join by a link: {typed('invite --team {}', name)}")
 
@@ -93,25 +100,33 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
 )
 def list_circles(app: App) -> None:
     """List the teams that you are in."""
-    found = app.answer(CIRCLES).circles
-    joined = [one for one in found if one.joined]
-    if joined:
+    circles = app.call_for_result(CIRCLES).circles
+    joined_circles = [circle for circle in circles if circle.joined]
+    if joined_circles:
         print_table(
-            [team_word(), "made by", "people", "items"],
+            [team_column_header(), "made by", "people", "items"],
             [
-                [listed_name(one), _owner(one), ", ".join(map(_called, one.members)), one.items]
-                for one in joined
+                [
+                    listed_name(circle),
+                    _owner_name(circle),
+                    ", ".join(map(_member_name, circle.members)),
+                    circle.items,
+                ]
+                for circle in joined_circles
             ],
             flexible=2,
         )
     else:
         app.note(f"no teams yet; to make one: {typed('team new NAME PERSON...')}")
     note_waiting_joins(app, teams_only=True)
-    for one in found:
-        _offers(app, one)
-        if not (one.joined or one.continuations):
-            joining = typed("team join {}", one.name)
-            app.note(f"{_called(one.owner)} has a team {one.name!r} with you; to be in it: {joining}")
+    for circle in circles:
+        _print_continuations(app, circle)
+        if not (circle.joined or circle.continuations):
+            join_command = typed("team join {}", circle.name)
+            app.note(
+                f"{_member_name(circle.owner)} has a team {circle.name!r} with you; to be in it: "
+                f"{join_command}"
+            )
 
 
 @team.command(
@@ -125,26 +140,28 @@ def show(app: App, name: str) -> None:
 
     It also lists what exists on one machine only, and withheld changes by former members or readers.
     """
-    shown = app.answer(CIRCLE.of(name))
-    _print(app, shown)
-    people = shown.members if shown.owner_left else (shown.owner, *shown.members)
-    if heard := [f"{_called(one)} {ago(one.last_heard)}" for one in people if one.last_heard]:
-        app.note(f"last heard: {', '.join(heard)}")
-    if shown.mailbox and shown.joined:
-        app.note(f"its mailbox: {shown.mailbox}")
-        note_guests(app, state := app.client.call(MAILBOX.of(name)))
-        if pending := state.pending_removals:
+    circle = app.call_for_result(CIRCLE.of(name))
+    _print_circle(app, circle)
+    people = circle.members if circle.owner_left else (circle.owner, *circle.members)
+    if last_contacts := [
+        f"{_member_name(member)} {ago(member.last_heard)}" for member in people if member.last_heard
+    ]:
+        app.note(f"last heard: {', '.join(last_contacts)}")
+    if circle.mailbox and circle.joined:
+        app.note(f"its mailbox: {circle.mailbox}")
+        print_guest_requests(app, mailbox_state := app.client.call(MAILBOX.of(name)))
+        if pending := mailbox_state.pending_removals:
             app.note(f"the removal of {', '.join(pending)} is pending: no other member has confirmed it")
-    if shown.older:
-        app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
-        if any(one.reader for one in (shown.owner, *shown.members)):
+    if circle.older:
+        app.note(f"with a pkn before 0.4: {', '.join(map(_member_name, circle.older))}. {OLDER_MEMBERS_MISS}")
+        if any(member.reader for member in (circle.owner, *circle.members)):
             app.note(OLDER_MEMBERS_IGNORE_ROLES)
-    if shown.work is not None:
-        for line in work_lines(shown.work):
+    if circle.work is not None:
+        for line in work_at_risk_lines(circle.work):
             app.say(line)
-        for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
-            accepting = typed("team accept {} {}", name, key_ref(author))
-            app.note(f"to let them count: {accepting}")
+        for author in dict.fromkeys(change.author for change in circle.work.withheld if circle.admin):
+            accept_command = typed("team accept {} {}", name, key_ref(author))
+            app.note(f"to let them count: {accept_command}")
 
 
 @team.command(
@@ -156,16 +173,18 @@ def show(app: App, name: str) -> None:
 @click.argument("people", nargs=-1, required=True)
 @click.option("--past/--no-past", default=False, help="Let them read what is there already (default: no).")
 @click.option("--name", "called", metavar="NAME", help="Their name in the team; also renames a member.")
-@_YES
+@_YES_OPTION
 def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None, yes: bool) -> None:
     """Add people to your team.
 
     They read what is published from now on. With --past they also read what is in the team already.
     """
-    _changed(
+    _print_change(
         app,
-        confirming(
-            lambda sure: app.answer(ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called, sure)),
+        send_with_confirmation(
+            lambda confirmed: app.call_for_result(
+                ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called, confirmed)
+            ),
             yes=yes,
         ),
     )
@@ -181,7 +200,7 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @click.option("--strict", is_flag=True, help="Keep only their work that is on this machine now.")
-@_YES
+@_YES_OPTION
 def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool) -> None:
     """Remove people from your team.
 
@@ -192,33 +211,34 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     admin accepts it. You cannot choose that after the removal.
     """
     if not yes and can_ask():
-        confirm_removal(app, name, people)
+        confirm_admin_removal(app, name, people)
     route = REMOVE_FROM_CIRCLE.of(name)
-    reply = confirming(
-        lambda sure: app.client.json(route, CircleRequest(people, yes=sure, strict=strict)), yes=yes
+    reply = send_with_confirmation(
+        lambda confirmed: app.client.json(route, CircleRequest(people, yes=confirmed, strict=strict)), yes=yes
     )
-    _changed(app, app.result(Circle, with_deliveries(app, reply)))
+    _print_change(app, app.read_result(Circle, add_undelivered_changes(app, reply)))
 
 
 @team.command("admin", prints="the team's name and its people.", examples=["pkn team admin aero Bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
-@_YES
+@_YES_OPTION
 def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Make members admins of a team.
 
     Admins are equal. Each adds, invites and removes people, also the one who made the team, and reads all
     of it. On a terminal, the command asks first. To undo it: pkn team role.
     """
-    if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
-        has_readers = any(one.reader for one in (shown.owner, *shown.members))
-        withheld = " A reader's withheld changes then count." if has_readers else ""
+    if not yes and can_ask() and (circle := app.client.call(CIRCLE.of(name))).admin:
+        has_readers = any(member.reader for member in (circle.owner, *circle.members))
+        withheld_warning = " A reader's withheld changes then count." if has_readers else ""
         confirm(
-            f"An admin reads all of {sanitized(shown.name)}, and can remove anybody, you too.{withheld}"
+            f"An admin reads all of {sanitized(circle.name)}, and can remove anybody, you "
+            f"too.{withheld_warning}"
             f" Give that right to {sanitized(', '.join(people))}?",
             otherwise="nothing was changed",
         )
-    _changed(app, app.answer(NAME_ADMINS.of(name), CircleRequest(people)))
+    _print_change(app, app.call_for_result(NAME_ADMINS.of(name), CircleRequest(people)))
 
 
 @team.command(
@@ -229,7 +249,7 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 @click.argument("name")
 @click.argument("person")
 @click.argument("new_role", metavar="admin|writer|reader", type=click.Choice(("admin", "writer", "reader")))
-@_YES
+@_YES_OPTION
 def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
     """Make a member an admin, a writer or a reader.
 
@@ -239,9 +259,14 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
     It asks before it makes or demotes an admin. A demotion ends the team's links, and is repeated in the
     sections of which you are both admins. Only another admin can change your own role.
     """
-    _changed(
+    _print_change(
         app,
-        confirming(lambda sure: app.answer(SET_ROLE.of(name), RoleRequest(person, new_role, sure)), yes=yes),
+        send_with_confirmation(
+            lambda confirmed: app.call_for_result(
+                SET_ROLE.of(name), RoleRequest(person, new_role, confirmed)
+            ),
+            yes=yes,
+        ),
     )
 
 
@@ -261,7 +286,7 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
 @click.option("--decline", metavar="GUEST", help="As an admin, refuse such a guest.")
 @click.option("--off", is_flag=True, help="Stop using it on this machine.")
 @click.option("--end", is_flag=True, help="As an admin, end it for all members.")
-@_YES
+@_YES_OPTION
 def mailbox(
     app: App,
     name: str,
@@ -284,25 +309,29 @@ def mailbox(
 
     After you have restored your identity from the 24 words, the same command brings the team back.
     """
-    is_naming = place is not None or hint is not None
-    if is_naming + off + end > 1:
+    is_setting_place = place is not None or hint is not None
+    if is_setting_place + off + end > 1:
         raise click.UsageError("--off and --end cannot be used with PLACE, --hint or each other")
     if guest := admit or decline:
-        if is_naming or off or end or (admit and decline):
+        if is_setting_place or off or end or (admit and decline):
             raise click.UsageError("--admit and --decline take no PLACE and no other option")
-        app.answer(DECIDE_GUEST.of(name), GuestDecision(guest, bool(admit)))
+        app.call_for_result(DECIDE_GUEST.of(name), GuestDecision(guest, bool(admit)))
         app.say(f"You have {'admitted' if admit else 'declined'} {sanitized(guest)}")
-    elif is_naming:
+    elif is_setting_place:
         print_mailbox(
-            app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint, yes))
+            app,
+            use_mailbox(
+                app, name, MailboxRequest(None if place is None else parse_mailbox_place(place), hint, yes)
+            ),
         )
     elif end:
-        ended = stop_mailbox(app, name, for_all=True, yes=yes)
-        app.say(f"You have ended the mailbox of {sanitized(ended.circle)}")
+        ended_mailbox = stop_mailbox(app, name, for_all=True, yes=yes)
+        app.say(f"You have ended the mailbox of {sanitized(ended_mailbox.circle)}")
         app.note("its files stay; delete the folder pkn-mailbox when all members have been on")
     else:
         print_mailbox(
-            app, stop_mailbox(app, name, for_all=False, yes=yes) if off else app.answer(MAILBOX.of(name))
+            app,
+            stop_mailbox(app, name, for_all=False, yes=yes) if off else app.call_for_result(MAILBOX.of(name)),
         )
 
 
@@ -322,11 +351,11 @@ def searches(app: App, name: str, switch: str | None) -> None:
     It is on for a team that you started or joined yourself. It holds for all your computers.
     """
     if switch is None:
-        shown = app.answer(CIRCLE.of(name))
+        circle = app.call_for_result(CIRCLE.of(name))
     else:
-        shown = app.answer(SET_SEARCHES.of(name), SearchesRequest(switch == "on"))
-    app.say(f"Your searches {'go' if shown.searches else 'do not go'} to {sanitized(shown.name)}")
-    app.note(COLLEAGUES_SEE if shown.searches else "its pages are still searched on this computer")
+        circle = app.call_for_result(SET_SEARCHES.of(name), SearchesRequest(switch == "on"))
+    app.say(f"Your searches {'go' if circle.searches else 'do not go'} to {sanitized(circle.name)}")
+    app.note(COLLEAGUES_SEE if circle.searches else "its pages are still searched on this computer")
 
 
 @team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])
@@ -336,7 +365,7 @@ def unlink(app: App, name: str) -> None:
 
     It also ends those that other admins made. The people who have joined stay.
     """
-    _changed(app, app.answer(END_LINKS.of(name)))
+    _print_change(app, app.call_for_result(END_LINKS.of(name)))
 
 
 @team.command("accept", prints="the team's name and its people.", examples=["pkn team accept garden bruno"])
@@ -348,30 +377,30 @@ def accept(app: App, name: str, people: tuple[str, ...]) -> None:
     Notes, edits and retractions that came after a removal have no effect until then. See them first with pkn
     team show: an accepted retraction deletes for good.
     """
-    _changed(app, app.answer(ACCEPT_IN_CIRCLE.of(name), CircleRequest(people)))
+    _print_change(app, app.call_for_result(ACCEPT_IN_CIRCLE.of(name), CircleRequest(people)))
 
 
 @team.command("delete", prints="the name of the team.", examples=["pkn team delete garden"])
 @click.argument("name")
-@_YES
+@_YES_OPTION
 def delete(app: App, name: str, yes: bool) -> None:
     """Delete your team.
 
     Its members get nothing new, and keep what they have. Your items stay on this machine. On a terminal, the
     command asks first.
     """
-    if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
-        others = count(len(shown.members) - shown.owner_left, "other person", "other people")
+    if not yes and can_ask() and (circle := app.client.call(CIRCLE.of(name))).admin:
+        others = count(len(circle.members) - circle.owner_left, "other person", "other people")
         confirm(
-            f"This ends {sanitized(shown.name)} for you and {others}, and cannot be undone. Delete it?",
+            f"This ends {sanitized(circle.name)} for you and {others}, and cannot be undone. Delete it?",
             otherwise="nothing was changed",
         )
-    _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
+    _print_change(app, app.call_for_result(DELETE_CIRCLE.of(name)), "deleted")
 
 
 @team.command("leave", prints="the name of the team.", examples=["pkn team leave garden"])
 @click.argument("name")
-@_YES
+@_YES_OPTION
 def leave(app: App, name: str, yes: bool) -> None:
     """Leave a team.
 
@@ -380,17 +409,22 @@ def leave(app: App, name: str, yes: bool) -> None:
     can leave while another one is online.
     """
     if not yes and can_ask():
-        shown = app.client.call(CIRCLE.of(name))
-        is_declining = any(one.name.casefold() == name.casefold() for one in shown.continuations)
-        is_last_admin = shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) == 1
-        if shown.joined and not is_last_admin and not is_declining:
+        circle = app.client.call(CIRCLE.of(name))
+        is_declining = any(
+            continuation.name.casefold() == name.casefold() for continuation in circle.continuations
+        )
+        is_last_admin = circle.admin and sum(member.admin for member in (circle.owner, *circle.members)) == 1
+        if circle.joined and not is_last_admin and not is_declining:
             confirm(
                 "Only an admin can bring you back, and the team's links stop working. Leave?",
                 otherwise="you are still in it",
             )
-    _changed(
+    _print_change(
         app,
-        confirming(lambda sure: app.answer(LEAVE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes),
+        send_with_confirmation(
+            lambda confirmed: app.call_for_result(LEAVE_CIRCLE.of(name), CircleRequest(yes=confirmed)),
+            yes=yes,
+        ),
         "left",
     )
 
@@ -401,7 +435,7 @@ def leave(app: App, name: str, yes: bool) -> None:
     examples=["pkn team join garden", "pkn team join Bruno/aero"],
 )
 @click.argument("name")
-@_YES
+@_YES_OPTION
 def join(app: App, name: str, yes: bool) -> None:
     """Join a team that you were added to.
 
@@ -412,14 +446,16 @@ def join(app: App, name: str, yes: bool) -> None:
     It also follows a person who has continued a team, after a question that names the admins. In a script,
     the full name or --yes is the answer.
     """
-    ask = "/" in name and not yes and can_ask()
-    joined = confirming(
-        lambda sure: app.answer(JOIN_CIRCLE.of(name), CircleRequest(yes=sure, ask=ask)),
+    should_ask = "/" in name and not yes and can_ask()
+    circle = send_with_confirmation(
+        lambda confirmed: app.call_for_result(
+            JOIN_CIRCLE.of(name), CircleRequest(yes=confirmed, ask=should_ask)
+        ),
         yes=yes,
         question="Come along?",
     )
-    _changed(app, joined)
-    note_searches(app, joined)
+    _print_change(app, circle)
+    note_team_searches(app, circle)
 
 
 @team.command(
@@ -429,7 +465,7 @@ def join(app: App, name: str, yes: bool) -> None:
 )
 @click.argument("name")
 @click.argument("people", nargs=-1)
-@_YES
+@_YES_OPTION
 def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Continue a team whose admins have gone.
 
@@ -438,83 +474,93 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 
     Earlier admins and former members stay out, unless you name them as PEOPLE or add them later.
     """
-    ask = not yes and can_ask()
+    should_ask = not yes and can_ask()
 
-    def send(sure: bool) -> Circle:
-        request = CircleRequest(people, yes=sure, ask=ask)
+    def send(confirmed: bool) -> Circle:
+        request = CircleRequest(people, yes=confirmed, ask=should_ask)
         try:
-            return app.answer(CONTINUE_CIRCLE.of(name), request)
+            return app.call_for_result(CONTINUE_CIRCLE.of(name), request)
         except Failure as failure:
             # An older daemon asks its own questions only.
             if not failure.is_unknown_key("ask"):
                 raise
-            return app.answer(CONTINUE_CIRCLE.of(name), replace(request, ask=False))
+            return app.call_for_result(CONTINUE_CIRCLE.of(name), replace(request, ask=False))
 
-    _changed(app, confirming(send, yes=yes, question="Continue it?"))
+    _print_change(app, send_with_confirmation(send, yes=yes, question="Continue it?"))
 
 
-def _offers(app: App, shown: Circle) -> None:
-    for one in shown.continuations:
+def _print_continuations(app: App, circle: Circle) -> None:
+    for continuation in circle.continuations:
         app.note(
-            f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
+            f"{_member_name(continuation.founder)} continues {circle.name!r} as its admin, and "
+            "then decides who reads it"
         )
-        app.note(f"to come along: {typed('team join {}', one.name)}")
-        app.note(f"to decline: {typed('team leave {}', one.name)}")
-    if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
-        continuing = typed("team continue {}", shown.name)
-        app.note(f"no admin is left; to become one: {continuing}")
+        app.note(f"to come along: {typed('team join {}', continuation.name)}")
+        app.note(f"to decline: {typed('team leave {}', continuation.name)}")
+    if circle.owner_left and not (circle.continuations or any(member.admin for member in circle.members)):
+        continue_command = typed("team continue {}", circle.name)
+        app.note(f"no admin is left; to become one: {continue_command}")
 
 
-def _changed(app: App, changed: Circle, ended: str = "") -> None:
-    if ended and not (ended == "left" and changed.warnings and changed.joined):
-        app.say(f"You have {ended} {sanitized(changed.name)}")
+def _print_change(app: App, circle: Circle, ending_verb: str = "") -> None:
+    if ending_verb and not (ending_verb == "left" and circle.warnings and circle.joined):
+        app.say(f"You have {ending_verb} {sanitized(circle.name)}")
     else:
-        _print(app, changed)
-    for warning in changed.warnings:
+        _print_circle(app, circle)
+    for warning in circle.warnings:
         app.note(f"pkn: {warning}")
 
 
-def _print(app: App, shown: Circle) -> None:
-    people = count(len(shown.members) + (not shown.owner_left), "person", "people")
-    held = pages_and_files(shown.pages, shown.files) or count(shown.items, "item")
-    app.say(f"{sanitized(shown.name)}: {people}, {held} here")
-    rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
-    rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
+def _print_circle(app: App, circle: Circle) -> None:
+    people = count(len(circle.members) + (not circle.owner_left), "person", "people")
+    contents = pages_and_files(circle.pages, circle.files) or count(circle.items, "item")
+    app.say(f"{sanitized(circle.name)}: {people}, {contents} here")
+    rows = [[_founder_label(circle), _owner_name(circle), "" if circle.mine else key_ref(circle.owner.id)]]
+    rows += [[_role_label(member), _member_name(member), key_ref(member.id)] for member in circle.members]
     print_table(["", "person", "key"], rows, flexible=1)
-    for line in section_lines(shown):
+    for line in section_lines(circle):
         app.note(line)
-    _offers(app, shown)
-    for one in shown.returning:
-        key = key_ref(one.id)
-        app.note(f"{_called(one)}, a former member, asks to come back; their late changes would then count")
-        app.note(f"to agree: {typed('team add {} {} --past', shown.name, key)}")
-        app.note(f"to decline, and end the team's links: {typed('team remove {} {}', shown.name, key)}")
-    if shown.outdated:
+    _print_continuations(app, circle)
+    for member in circle.returning:
+        key = key_ref(member.id)
         app.note(
-            f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
+            f"{_member_name(member)}, a former member, asks to come back; their late changes would then count"
         )
-    if shown.admin and shown.voided:
-        again = typed("team add {} {} --past", shown.name, [member.id for member in shown.voided])
-        app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
-        app.note(f"to add them again: {again}")
+        app.note(f"to agree: {typed('team add {} {} --past', circle.name, key)}")
+        app.note(f"to decline, and end the team's links: {typed('team remove {} {}', circle.name, key)}")
+    if circle.outdated:
+        app.note(
+            "with an older pkn, which needs the founder for keys: "
+            f"{', '.join(map(_member_name, circle.outdated))}"
+        )
+    if circle.admin and circle.voided:
+        add_command = typed("team add {} {} --past", circle.name, [member.id for member in circle.voided])
+        app.note(
+            f"out, since a removed admin or machine added them: {', '.join(map(_member_name, circle.voided))}"
+        )
+        app.note(f"to add them again: {add_command}")
 
 
-def _founder(shown: Circle) -> str:
-    if shown.owner_left:
+def _founder_label(circle: Circle) -> str:
+    if circle.owner_left:
         return "made it, is out"
-    if not shown.owner.admin and any(one.admin for one in shown.members):
-        return "made it, reader" if shown.owner.reader else "made it, writer"
-    return "made it, admin" if shown.owner.admin and any(one.admin for one in shown.members) else "made by"
+    if not circle.owner.admin and any(member.admin for member in circle.members):
+        return "made it, reader" if circle.owner.reader else "made it, writer"
+    return (
+        "made it, admin"
+        if circle.owner.admin and any(member.admin for member in circle.members)
+        else "made by"
+    )
 
 
-def _reads(member: CircleMember) -> str:
-    reads = "reads all" if member.past else "reads what is newer"
-    return "admin" if member.admin else f"{'reader' if member.reader else 'writer'}, {reads}"
+def _role_label(member: CircleMember) -> str:
+    access = "reads all" if member.past else "reads what is newer"
+    return "admin" if member.admin else f"{'reader' if member.reader else 'writer'}, {access}"
 
 
-def _owner(shown: Circle) -> str:
-    return "you" if shown.mine else _called(shown.owner)
+def _owner_name(circle: Circle) -> str:
+    return "you" if circle.mine else _member_name(circle.owner)
 
 
-def _called(member: CircleMember) -> str:
+def _member_name(member: CircleMember) -> str:
     return claimed_name(member.name) if member.claimed else sanitized(member.name)

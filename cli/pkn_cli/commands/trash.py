@@ -13,7 +13,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
-from pkn_cli.retracting import delete_items, selection_options, typed_item
+from pkn_cli.retracting import delete_items, resolve_typed_item, selection_options
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EDIT, ITEM, EditRequest, ItemDetail, ShowOptions
 from pkn_protocol.control.work import RetractRequest
@@ -29,13 +29,13 @@ def trash() -> None:
 
 @trash.command("add", prints="the reference of each item.", examples=["pkn trash add Tunnel"])
 @selection_options
-def add(app: App, what: tuple[str, ...], **given: Any) -> None:
+def add(app: App, what: tuple[str, ...], **request_fields: Any) -> None:
     """Put a team's items into the trash.
 
     Writers trash pages and their own items, and admins anything. PATH is a file or folder on your disk, and
     stands for the items that came from it.
     """
-    delete_items(app, what, RetractRequest(archive=False, trash=True, **given), yes=True)
+    delete_items(app, what, RetractRequest(archive=False, trash=True, **request_fields), yes=True)
 
 
 @trash.command(
@@ -56,12 +56,14 @@ def restore(app: App, trashed: tuple[str, ...]) -> None:
 
 
 def restore_items(app: App, items: tuple[str, ...]) -> None:
-    found = {page.item: page for page in (_find_trashed(app, typed_item(app, item)) for item in items)}
-    replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in found]
+    pages = {
+        page.item: page for page in (_find_trashed(app, resolve_typed_item(app, item)) for item in items)
+    }
+    replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in pages]
     if app.json:
         app.print_json({"items": replies})
         return
-    for page in found.values():
+    for page in pages.values():
         app.say(f"{item_ref(page.item)}  {title_of(page.title)}  is out of the trash")
 
 

@@ -7,18 +7,18 @@ from contextlib import suppress
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.command import command
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.leads import note_leads
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.leads import show_leads_notice
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import print_person
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.readable import say_readable
+from pkn_cli.trust_preview import print_readable_items
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PERSON, READABLE, TRUST, Person, Trust, TrustRequest
 
@@ -44,61 +44,71 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
 
     PETNAME is your name for them (default: the name that they gave themselves). Undo: pkn untrust.
     """
-    asking = not yes and can_ask()
-    found = _found(app, person, by_claim=asking)
-    if asking and found.trust is not Trust.TRUSTED:
-        _ask(app, found)
-    before = None if petname is None else _called(app, petname)
-    note_leads(app, may_ask=not yes)
+    should_ask = not yes and can_ask()
+    candidate = _find_person(app, person, accept_claimed_name=should_ask)
+    if should_ask and candidate.trust is not Trust.TRUSTED:
+        _confirm_fingerprint(app, candidate)
+    petname_holder = None if petname is None else _find_by_petname(app, petname)
+    show_leads_notice(app, may_ask=not yes)
     # The full id: the user confirmed this person, and no other.
-    now = app.answer(TRUST.of(found.id), TrustRequest(petname))
-    print_person(now, key=False)
-    if found.trust is Trust.BLOCKED:
+    trusted = app.call_for_result(TRUST.of(candidate.id), TrustRequest(petname))
+    print_person(trusted, show_key=False)
+    if candidate.trust is Trust.BLOCKED:
         app.note("they were blocked, and no longer are")
-    if found.trust is not Trust.TRUSTED and not asking:
+    if candidate.trust is not Trust.TRUSTED and not should_ask:
         app.note("they can read everything that you publish to trusted people, earlier items included")
         app.note(old_versions_note())
-    if found.trust is not Trust.TRUSTED and not now.granted:
+    if candidate.trust is not Trust.TRUSTED and not trusted.granted:
         app.note("you get what they publish to trusted people once they trust you too")
-    if found.trust is not Trust.TRUSTED and not now.vouched:
+    if candidate.trust is not Trust.TRUSTED and not trusted.vouched:
         app.note(
             "if you vouch for them, your other friends keep their public notes and get their public "
-            f"questions; everybody can see a vouch: {typed('vouch {}', key_ref(now.id))}"
+            f"questions; everybody can see a vouch: {typed('vouch {}', key_ref(trusted.id))}"
         )
-    if before is not None and before.id != now.id and now.petname == before.petname:
-        app.note(f"{key_ref(before.id)} no longer has that name; you do not trust that person")
-    if not now.petname:
-        app.note(f"to give them a name: {typed('trust {} NAME', key_ref(now.id))}")
-    elif petname is None and found.petname is None:
-        app.note(f"to change the name: {typed('trust {} NAME', key_ref(now.id))}")
+    if (
+        petname_holder is not None
+        and petname_holder.id != trusted.id
+        and trusted.petname == petname_holder.petname
+    ):
+        app.note(f"{key_ref(petname_holder.id)} no longer has that name; you do not trust that person")
+    if not trusted.petname:
+        app.note(f"to give them a name: {typed('trust {} NAME', key_ref(trusted.id))}")
+    elif petname is None and candidate.petname is None:
+        app.note(f"to change the name: {typed('trust {} NAME', key_ref(trusted.id))}")
 
 
-def _found(app: App, person: str, *, by_claim: bool) -> Person:
-    """Find the person. `by_claim` also takes a name that only one person claims, since the user sees the
+def _find_person(app: App, reference: str, *, accept_claimed_name: bool) -> Person:
+    """Find the person.
+
+    `accept_claimed_name` also takes a name that only one person claims, since the user sees the
     fingerprint.
     """
     try:
-        return app.client.call(PERSON.of(person))
+        return app.client.call(PERSON.of(reference))
     except Failure as failure:
-        if not by_claim or failure.code != ErrorCode.NO_SUCH_PERSON or len(failure.candidates) != 1:
+        if (
+            not accept_claimed_name
+            or failure.code != ErrorCode.NO_SUCH_PERSON
+            or len(failure.candidates) != 1
+        ):
             raise
         return app.client.call(PERSON.of(failure.candidates[0].ref))
 
 
-def _ask(app: App, found: Person) -> None:
+def _confirm_fingerprint(app: App, person: Person) -> None:
     """Show what the user needs to decide, also with --json, and ask."""
-    click.echo(f"They say:     {claimed_name(found.name or '')}", err=True)
-    click.echo(f"Fingerprint:  {sanitized(found.fingerprint)}", err=True)
-    if found.trust is Trust.BLOCKED:
+    click.echo(f"They say:     {claimed_name(person.name or '')}", err=True)
+    click.echo(f"Fingerprint:  {sanitized(person.fingerprint)}", err=True)
+    if person.trust is Trust.BLOCKED:
         click.echo("This person is blocked; trust unblocks them.", err=True)
     # An older daemon has no such route.
     with suppress(Failure):
-        say_readable(app.client.call(READABLE))
+        print_readable_items(app.client.call(READABLE))
     click.echo(f"The {old_versions_note()}", err=True)
     confirm("Are these the six words that they read to you?", otherwise="nothing was changed")
 
 
-def _called(app: App, petname: str) -> Person | None:
+def _find_by_petname(app: App, petname: str) -> Person | None:
     """Return the person who has this petname."""
     try:
         person = app.client.call(PERSON.of(petname))

@@ -9,7 +9,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.folders import UNFOLLOW, UnfollowRequest
 
 
@@ -25,5 +25,7 @@ def unfollow(app: App, folder: str) -> None:
     Its items stay as they are, and later changes are no longer published. pkn retract takes items back.
     """
     path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
-    was = app.answer(UNFOLLOW, UnfollowRequest(path))
-    app.say(f"{sanitized(was.path)} is no longer followed; {count(was.files, 'item')} from it stay")
+    unfollowed = app.call_for_result(UNFOLLOW, UnfollowRequest(path))
+    app.say(
+        f"{sanitized(unfollowed.path)} is no longer followed; {count(unfollowed.files, 'item')} from it stay"
+    )

@@ -6,11 +6,11 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.standing import PRINTS, change_standing
+from pkn_cli.person_actions import PRINTS_PERSON, run_person_action
 from pkn_protocol.control.people import UNTRUST
 
 
-@command("untrust", prints=PRINTS, examples=["pkn untrust ada"])
+@command("untrust", prints=PRINTS_PERSON, examples=["pkn untrust ada"])
 @click.argument("person")
 def untrust(app: App, person: str) -> None:
     """Stop trusting a person.
@@ -20,4 +20,4 @@ def untrust(app: App, person: str) -> None:
 
     Undo: pkn trust; then pkn vouch, if you vouched for them.
     """
-    change_standing(app, UNTRUST.of(person), undo=["trust"])
+    run_person_action(app, UNTRUST.of(person), undo=["trust"])

@@ -11,15 +11,15 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
-from pkn_cli.output.advised import typed
 from pkn_cli.output.alerts import note_defaults, note_old_daemon
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.reviewing import tell_of_pause
+from pkn_cli.recovery_words import prompt_recovery_words
 from pkn_cli.service.manager import system_unit_of
 from pkn_cli.service.ownership import take_over_command
-from pkn_cli.starting import is_new, start_daemon
-from pkn_cli.words import asked_words
+from pkn_cli.sharing_review import print_sharing_paused
+from pkn_cli.starting import is_new_home, start_daemon
 from pkn_protocol.control.invitations import INVITATIONS
 from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
 
@@ -74,18 +74,24 @@ def up(
         raise click.UsageError(
             "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
-    options = _options(name, listen, no_mdns)
+    options = _build_daemon_options(name, listen, no_mdns)
     is_plain_start = name is None and invitation is None and not (recover or new_key)
-    if web and app.json and is_plain_start and is_new(app.home):
+    if web and app.json and is_plain_start and is_new_home(app.home):
         # No browser is opened, which would start the web interface.
         options.append("--web")
-    _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks=web)
+    _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks_name=web)
     if web and not app.json:
         open_page(app.client.call(OPEN_BROWSER).url or "", help_command=typed("--help"))
 
 
 def _start(
-    app: App, options: list[str], *, recover: bool, new_key: bool, invitation: str | None, browser_asks: bool
+    app: App,
+    options: list[str],
+    *,
+    recover: bool,
+    new_key: bool,
+    invitation: str | None,
+    browser_asks_name: bool,
 ) -> None:
     if new_key:
         recover, options = True, [*options, "--new-key"]
@@ -97,7 +103,7 @@ def _start(
         if new_key:
             raise Failure("conflict", "pknd is running", f"stop it first: {typed('down')}")
         if invitation is not None:
-            raise _not_joined(app, invitation)
+            raise _cannot_join_failure(app, invitation)
         if recover:
             raise Failure(
                 "conflict",
@@ -113,18 +119,18 @@ def _start(
                 f"pknd is already running, so {' '.join(options[::2])} had no effect; "
                 f"to stop it: {typed('down')}"
             )
-        _show(app, status if browser_asks else _with_name(app, status), started=False)
+        _print_status(app, status if browser_asks_name else _ask_name_if_missing(app, status), started=False)
         return
     if recover:
-        _recover(app, options)
+        _start_and_recover(app, options)
         return
     if invitation is not None:
-        _join(app, options, sys.stdin.read() if invitation == "-" else invitation)
+        _start_and_join(app, options, sys.stdin.read() if invitation == "-" else invitation)
         return
-    if "--name" not in options and not browser_asks and is_new(app.home):
-        options += ["--name", _asked_name(app)]
-    status, ours = start_daemon(app, options)
-    _show(app, status if browser_asks else _with_name(app, status), started=ours)
+    if "--name" not in options and not browser_asks_name and is_new_home(app.home):
+        options += ["--name", _ask_for_name(app)]
+    status, started = start_daemon(app, options)
+    _print_status(app, status if browser_asks_name else _ask_name_if_missing(app, status), started=started)
 
 
 def _lacks_name(status: JsonObject) -> bool:
@@ -132,10 +138,10 @@ def _lacks_name(status: JsonObject) -> bool:
     return not status["name"] and not status.get("recovered")
 
 
-def _with_name(app: App, status: JsonObject) -> JsonObject:
+def _ask_name_if_missing(app: App, status: JsonObject) -> JsonObject:
     """Ask on a terminal for the name of a daemon that runs without one, and return its new status."""
     if _lacks_name(status) and can_ask() and not app.json:
-        return _set_name(app, _asked_name(app))
+        return _set_name(app, _ask_for_name(app))
     return status
 
 
@@ -144,16 +150,18 @@ def _set_name(app: App, name: str) -> JsonObject:
     return app.client.json(STATUS)
 
 
-def _join(app: App, options: list[str], invitation: str) -> None:
-    status, _ = start_daemon(app, [*options, "--join"], words=invitation, doing="joining your other machine")
-    _show(app, status, started=True, joined=True)
+def _start_and_join(app: App, options: list[str], invitation: str) -> None:
+    status, _ = start_daemon(
+        app, [*options, "--join"], recovery_words=invitation, status_text="joining your other machine"
+    )
+    _print_status(app, status, started=True, joined=True)
     app.note("this machine has joined; your items, people and settings are on their way")
 
 
-def _not_joined(app: App, invitation: str) -> Failure:
+def _cannot_join_failure(app: App, invitation: str) -> Failure:
     """Say why a running daemon cannot join."""
-    made = app.client.call(INVITATIONS).invitations
-    if any(one.invitation in invitation.upper() for one in made):
+    own_invitations = app.client.call(INVITATIONS).invitations
+    if any(own_invitation.invitation in invitation.upper() for own_invitation in own_invitations):
         return Failure("conflict", "this machine made this invitation", "use it on the new machine")
     return Failure(
         "conflict",
@@ -162,20 +170,20 @@ def _not_joined(app: App, invitation: str) -> Failure:
     )
 
 
-def _recover(app: App, options: list[str]) -> None:
-    asks = can_ask()
+def _start_and_recover(app: App, options: list[str]) -> None:
+    is_interactive = can_ask()
     while True:
-        words = asked_words() if asks else sys.stdin.read()
+        words = prompt_recovery_words() if is_interactive else sys.stdin.read()
         try:
-            status, _ = start_daemon(app, [*options, "--recover"], words=words)
+            status, _ = start_daemon(app, [*options, "--recover"], recovery_words=words)
             break
         except Failure as failure:
-            if not asks or failure.code != "wrong-words":
+            if not is_interactive or failure.code != "wrong-words":
                 raise
             click.echo(sanitized(failure.message), err=True)
-    _show(app, status, started=True)
+    _print_status(app, status, started=True)
     app.note("your recovery words are correct, and this device now belongs to your identity")
-    tell_of_pause(app)
+    print_sharing_paused(app)
     app.note(
         "keep the words: the secret of your identity leaves this disk a day after a friend has sent back "
         "your list of trusted people"
@@ -185,7 +193,7 @@ def _recover(app: App, options: list[str]) -> None:
     app.note(f"to see what came back, and from when it is: {typed('status')}")
 
 
-def _options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:
+def _build_daemon_options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:
     options: list[str] = []
     if name is not None:
         options += ["--name", name]
@@ -196,7 +204,7 @@ def _options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:
     return options
 
 
-def _asked_name(app: App) -> str:
+def _ask_for_name(app: App) -> str:
     if app.json or not can_ask():
         raise Failure(
             "usage",
@@ -208,29 +216,29 @@ def _asked_name(app: App) -> str:
     return name
 
 
-def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) -> None:
+def _print_status(app: App, status: JsonObject, *, started: bool, joined: bool = False) -> None:
     if app.json:
         app.print_json({**status, "started": started})
         return
-    about = read(Status, status)
+    state = read(Status, status)
     identity = app.client.call(IDENTITY)
-    you = f"You are {sanitized(about.name)}" if about.name else "No name is set yet"
-    app.say(f"{you} ({sanitized(identity.fingerprint)})")
-    state = "listens" if started else "is already running and listens"
-    app.say(f"pknd {state} on {sanitized(', '.join(about.listen)) or 'no address'}")
+    name_text = f"You are {sanitized(state.name)}" if state.name else "No name is set yet"
+    app.say(f"{name_text} ({sanitized(identity.fingerprint)})")
+    state_text = "listens" if started else "is already running and listens"
+    app.say(f"pknd {state_text} on {sanitized(', '.join(state.listen)) or 'no address'}")
     if joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
-    elif not about.name and about.recovered is None:
+    elif not state.name and state.recovered is None:
         app.say(f"Next: choose your name in the browser, or with {typed('up --name NAME')}")
-    elif about.items == 0:
+    elif state.items == 0:
         app.say(f"Next: {typed('publish FILE')} adds an item, {typed('peers')} shows who is near")
     else:
         app.say(f"Next: {typed('query WORDS')} searches, {typed('peers')} shows who is near")
     sys.stdout.flush()
-    note_defaults(app, about)
+    note_defaults(app, state)
     if not started:
-        note_old_daemon(app, about)
-    for alert in about.alerts:
+        note_old_daemon(app, state)
+    for alert in state.alerts:
         if alert.code in ("version", "network-drive"):
             app.note(f"{alert.text}; {alert.next}")
     if started and (unit := system_unit_of(app.home)):

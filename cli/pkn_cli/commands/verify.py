@@ -11,17 +11,17 @@ import click
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.descriptors import is_descriptor, readable_by_daemon
-from pkn_cli.failures import AlreadyTold, Failure, NotRunning, as_failures, no_file
-from pkn_cli.output.advised import shell_command
-from pkn_cli.output.amounts import count, moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.descriptors import input_path_for_daemon, is_descriptor
+from pkn_cli.failures import Failure, NotRunning, ReportedFailure, as_failures, missing_file_failure
+from pkn_cli.output.amounts import count, format_time
+from pkn_cli.output.command_hints import shell_command
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip
-from pkn_cli.work import run_work
+from pkn_cli.work import run_with_progress
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark, tally
@@ -29,8 +29,8 @@ from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySum
 from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
 
 _TITLE_COLUMNS = 30
-_NO_ITEM = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
-_ACTS = {READ: "read it", APPROVED: "approved"}
+_NO_ITEM_CODES = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
+_MARK_LABELS = {READ: "read it", APPROVED: "approved"}
 
 
 @command(
@@ -53,24 +53,26 @@ def verify(app: App, item: str | None, text: bool) -> None:
     that was changed.
     """
     if item is not None and is_descriptor(item):
-        item = readable_by_daemon(item)
-    start = None if item is None else _start_of(item)
-    is_export = start is not None and is_proof_file(start)
-    if item is not None and (is_export or (text and start is None)):
+        item = input_path_for_daemon(item)
+    file_start = None if item is None else _read_file_start(item)
+    is_export = file_start is not None and is_proof_file(file_start)
+    if item is not None and (is_export or (text and file_start is None)):
         _verify_file(app, item, text=text)
         return
     if text:
         raise (
-            _no_export(item, start) if item and start is not None else click.UsageError("--text needs a FILE")
+            _not_an_export_failure(item, file_start)
+            if item and file_start is not None
+            else click.UsageError("--text needs a FILE")
         )
     try:
-        reply = run_work(app, VERIFY, VerifyRequest(item), "verifying")
+        reply = run_with_progress(app, VERIFY, VerifyRequest(item), "verifying")
     except Failure as failure:
         # An item's title may be the name of a file in the folder, so the item comes first.
-        if item is None or not (isinstance(failure, NotRunning) or failure.code in _NO_ITEM):
+        if item is None or not (isinstance(failure, NotRunning) or failure.code in _NO_ITEM_CODES):
             raise
-        if start is not None:
-            raise _no_export(item, start, failure) from None
+        if file_start is not None:
+            raise _not_an_export_failure(item, file_start, failure) from None
         if not item.endswith(".jsonl"):
             raise
         _verify_file(app, item, text=False)
@@ -79,23 +81,25 @@ def verify(app: App, item: str | None, text: bool) -> None:
     if app.json:
         app.print_json(reply)
     else:
-        gone = f"; {count(summary.gone, 'earlier content')} no longer here" if summary.gone else ""
-        app.say(f"{count(summary.records, 'record')} and {count(summary.payloads, 'content')} checked{gone}")
+        gone_text = f"; {count(summary.gone, 'earlier content')} no longer here" if summary.gone else ""
+        app.say(
+            f"{count(summary.records, 'record')} and {count(summary.payloads, 'content')} checked{gone_text}"
+        )
         if summary.bad:
             print_table(
                 ["item", "title", "problem"],
                 [
-                    [item_ref(one.id), clip(title_of(one.title), _TITLE_COLUMNS), _problem(one)]
-                    for one in summary.bad
+                    [item_ref(bad.id), clip(title_of(bad.title), _TITLE_COLUMNS), _describe_problem(bad)]
+                    for bad in summary.bad
                 ],
                 flexible=2,
             )
     if summary.bad:
-        number = len(summary.bad)
-        raise AlreadyTold(f"{count(number, 'problem')} found")
+        problem_count = len(summary.bad)
+        raise ReportedFailure(f"{count(problem_count, 'problem')} found")
 
 
-def _start_of(typed: str) -> bytes | None:
+def _read_file_start(typed: str) -> bytes | None:
     """Read the beginning of a file. None if there is no such file, or it cannot be read."""
     if not os.path.isfile(typed):  # noqa: PTH113 - a long title is no error
         return None
@@ -106,20 +110,26 @@ def _start_of(typed: str) -> bytes | None:
         return None
 
 
-def _no_export(path: str, start: bytes, as_item: Failure | None = None) -> Failure:
-    """Refuse a file without signatures. Scripts still get the code and status of the failure `as_item`."""
+def _not_an_export_failure(path: str, file_start: bytes, item_failure: Failure | None = None) -> Failure:
+    """Refuse a file without signatures.
+
+    Scripts still get the code and status of the failure `item_failure`.
+    """
     hint = f"ask for the .jsonl file from: {shell_command('pkn export signatures ITEM FILE.jsonl')}"
-    if is_readers_table(start):
+    if is_readers_table(file_start):
         message = f"{path} is the table of who has read it, and has no signatures to check"
         return Failure("bad-signatures", message, hint)
     message = f"{path} is no file of signatures"
-    if as_item is None:
+    if item_failure is None:
         return Failure("bad-signatures", message, hint)
-    if isinstance(as_item, NotRunning):
-        message, hint = f"{message}, and {as_item.message}", f"{hint}; to check an item, {as_item.hint}"
+    if isinstance(item_failure, NotRunning):
+        message, hint = (
+            f"{message}, and {item_failure.message}",
+            f"{hint}; to check an item, {item_failure.hint}",
+        )
     else:
         message += ", and names no item"
-    return Failure(as_item.code, message, hint, status=as_item.status)
+    return Failure(item_failure.code, message, hint, status=item_failure.status)
 
 
 def _verify_file(app: App, path: str, *, text: bool) -> None:
@@ -127,40 +137,52 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
     from pkn_client.signatures import check_signatures
 
     if not Path(path).is_file():
-        raise no_file(path)
+        raise missing_file_failure(path)
     with as_failures(), StatusLine("verifying", enabled=not app.json):
-        found, contents = check_signatures(path)
+        report, contents = check_signatures(path)
     if app.json:
-        app.print_json(to_json(found))
+        app.print_json(to_json(report))
         return
-    for version, content in zip(found.versions, contents, strict=True):
-        said = f"{title_of(version.title)}, version {item_ref(version.id)} of {moment(version.time)}"
+    for version, content in zip(report.versions, contents, strict=True):
+        heading = f"{title_of(version.title)}, version {item_ref(version.id)} of {format_time(version.time)}"
         if not text:
-            app.say(f"{said}, in {sanitized(found.circle)}; its content has the SHA-256 {version.sha256}")
+            app.say(f"{heading}, in {sanitized(report.circle)}; its content has the SHA-256 {version.sha256}")
             continue
-        app.note(said)
+        app.note(heading)
         if sys.stdout.isatty():
             click.echo(sanitized(content.decode(errors="replace"), lines=True, prose=True), nl=False)
         else:
             click.echo(content, nl=False)
-    if len(found.versions) > 1:
+    if len(report.versions) > 1:
         app.note("These versions were written at the same time. The signers saw them merged into one text.")
     if text:
         return
-    rows = [[_ACTS.get(one.mark, "asked"), moment(one.time), one.key, _signer(one)] for one in found.marks]
+    rows = [
+        [
+            _MARK_LABELS.get(signature.mark, "asked"),
+            format_time(signature.time),
+            signature.key,
+            _describe_signer(signature),
+        ]
+        for signature in report.marks
+    ]
     # The name comes last, so that it cannot pose as the other columns.
     print_table(["act", "when, as claimed", "key", "name"], rows, flexible=3)
-    signatures = tally(*(sum(one.mark == mark for one in found.marks) for mark in (READ, APPROVED)))
-    exporter = f"{sanitized(found.exporter_name)} ({found.exporter})"
-    app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")
-    app.advise(f"{CLAIMED_TIMES} {CHECK_PROVES}")
+    signatures = tally(
+        *(sum(signature.mark == mark for signature in report.marks) for mark in (READ, APPROVED))
+    )
+    exporter = f"{sanitized(report.exporter_name)} ({report.exporter})"
+    app.say_wrapped(
+        f"The file is intact, with {signatures}. {exporter} exported it, {format_time(report.exported)}."
+    )
+    app.say_wrapped(f"{CLAIMED_TIMES} {CHECK_PROVES}")
 
 
-def _signer(one: CheckedMark) -> str:
+def _describe_signer(mark: CheckedMark) -> str:
     """Show the name in a signature, which is proven, and the exporter's name for its key if that differs."""
-    signer, name = (" ".join(sanitized(said).split()) for said in (one.signer, one.name))
+    signer, name = (" ".join(sanitized(text).split()) for text in (mark.signer, mark.name))
     return signer if name in ("", signer) else f"{signer or 'no name'} (the exporter says: {name})"
 
 
-def _problem(bad: BadThing) -> str:
+def _describe_problem(bad: BadThing) -> str:
     return f"{bad.problem}; {bad.hint}" if bad.hint else bad.problem

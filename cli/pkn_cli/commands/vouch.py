@@ -6,11 +6,11 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.standing import PRINTS, change_standing
+from pkn_cli.person_actions import PRINTS_PERSON, run_person_action
 from pkn_protocol.control.people import VOUCH, VouchRequest
 
 
-@command("vouch", prints=PRINTS, examples=["pkn vouch ada", "pkn vouch ada --withdraw"])
+@command("vouch", prints=PRINTS_PERSON, examples=["pkn vouch ada", "pkn vouch ada --withdraw"])
 @click.argument("person")
 @click.option("--withdraw", is_flag=True, help="Stop vouching for them.")
 def vouch(app: App, person: str, withdraw: bool) -> None:
@@ -21,4 +21,4 @@ def vouch(app: App, person: str, withdraw: bool) -> None:
 
     Everybody can see that you vouch for them. It opens nothing that is sealed. Undo: --withdraw.
     """
-    change_standing(app, VOUCH.of(person), VouchRequest(withdraw))
+    run_person_action(app, VOUCH.of(person), VouchRequest(withdraw))

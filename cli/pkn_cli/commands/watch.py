@@ -13,14 +13,14 @@ from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import ago, count, moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import ago, count, format_time
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.news import print_match
 from pkn_cli.output.references import item_ref, person_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.query_words import check_words
+from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import (
     BEGIN_WATCHING,
@@ -56,9 +56,9 @@ def watch() -> None:
 
 
 # Subcommands would take "page" and "folder" from the words that can be watched for.
-_page = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
-_folder = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
-_circle = options.team("The team that has the folder, or the matches.")
+_page_option = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
+_folder_option = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
+_circle_option = options.team("The team that has the folder, or the matches.")
 
 
 @watch.command(
@@ -76,14 +76,14 @@ _circle = options.team("The team that has the folder, or the matches.")
     context_settings={"ignore_unknown_options": True},
 )
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
-@options.plain_filters()
+@options.item_filters()
 @options.dates()
 @click.option(
     "--save", "name", metavar="NAME", help="Save the question under this name; pkn news shows its matches."
 )
-@_page
-@_folder
-@_circle
+@_page_option
+@_folder_option
+@_circle_option
 @options.ready()
 def watch_for(
     app: App,
@@ -114,13 +114,13 @@ def watch_for(
     trashed pages there then come to pkn news and the inbox. --author names the person whose tree has the
     folder.
     """
-    check_words(app, words)
+    check_query_words(app, words)
     is_query = bool(words or tags or ready) or {kind, since, name, dated_from, dated_until} != {None}
     if item is not None or (not is_query and (folder, circle) != (None, None)):
         if is_query:
             raise click.UsageError("--page takes no words, filters, --save or --ready")
-        begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
-        app.say(f"watching {_called(begun)}; {typed('news')} shows its changes")
+        watched = app.call_for_result(BEGIN_WATCHING, _build_watched_request(item, folder, circle, author))
+        app.say(f"watching {_describe_watched(watched)}; {typed('news')} shows its changes")
         return
     request = WatchRequest(
         query=" ".join(words),
@@ -138,14 +138,16 @@ def watch_for(
     if name is not None and ready:
         raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
-        saved = app.answer(SAVE_WATCH.of(name), request)
+        saved = app.call_for_result(SAVE_WATCH.of(name), request)
         app.say(f"{sanitized(saved.name)} is saved; {typed('news')} shows its matches")
         app.note("it checks what arrives on this computer, and asks no other")
         return
     _print_matches(app, request, ready=ready)
 
 
-def _wanted(item: str | None, folder: str | None, circle: str | None, author: str | None) -> WatchedRequest:
+def _build_watched_request(
+    item: str | None, folder: str | None, circle: str | None, author: str | None
+) -> WatchedRequest:
     if item is not None and (folder, circle, author) != (None, None, None):
         raise click.UsageError("--page cannot be used with --folder, --team or --author")
     if circle is not None and author is not None:
@@ -153,12 +155,12 @@ def _wanted(item: str | None, folder: str | None, circle: str | None, author: st
     return WatchedRequest(item, folder, circle, author)
 
 
-def _called(one: Watched) -> str:
-    if one.item is not None:
-        return f'"{title_of(one.title)}"'
-    what = "all" if one.folder == "/" else f'the folder "{one.folder[1:]}"'
-    tree = one.circle or one.author_name
-    return sanitized(f"{what} of {tree}" if tree else what)
+def _describe_watched(watched: Watched) -> str:
+    if watched.item is not None:
+        return f'"{title_of(watched.title)}"'
+    folder_text = "all" if watched.folder == "/" else f'the folder "{watched.folder[1:]}"'
+    tree_owner = watched.circle or watched.author_name
+    return sanitized(f"{folder_text} of {tree_owner}" if tree_owner else folder_text)
 
 
 def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
@@ -169,8 +171,8 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
             case "match" if app.json:
                 click.echo(json.dumps(event.get("match")))
             case "match":
-                found = read(WatchMatch, event.get("match"))
-                print_match(found, confirmed=found.confirmed)
+                watch_match = read(WatchMatch, event.get("match"))
+                print_match(watch_match, confirmed=watch_match.confirmed)
             case "missed" if app.json:
                 click.echo(json.dumps({"missed": event.get("missed")}), err=True)
             case "missed":
@@ -190,65 +192,73 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
 )
 def list_watches(app: App) -> None:
     """List the saved questions, and the watched pages and folders."""
-    every = app.answer(WATCHES)
-    found = every.watches
-    if found:
+    listing = app.call_for_result(WATCHES)
+    saved_watches = listing.watches
+    if saved_watches:
         print_table(
             ["name", "question", "filters", "new", "saved"],
-            [[one.name, one.query, _options(one), one.new, ago(one.made)] for one in found],
+            [
+                [saved.name, saved.query, _format_filters(saved), saved.new, ago(saved.made)]
+                for saved in saved_watches
+            ],
             flexible=1,
-            soft=(2, 0),
-            spare=(4,),
+            shrinkable=(2, 0),
+            droppable=(4,),
         )
-    if found and every.watched:
+    if saved_watches and listing.watched:
         click.echo()
-    if every.watched:
+    if listing.watched:
         print_table(
             ["page", "title", "folder", "in", "since"],
             [
                 [
-                    "(folder)" if one.item is None else item_ref(one.item),
-                    one.title + " (in the trash)" * one.trashed,
-                    one.folder,
-                    one.circle or one.author_name or "",
-                    ago(one.made),
+                    "(folder)" if watched.item is None else item_ref(watched.item),
+                    watched.title + " (in the trash)" * watched.trashed,
+                    watched.folder,
+                    watched.circle or watched.author_name or "",
+                    ago(watched.made),
                 ]
-                for one in every.watched
+                for watched in listing.watched
             ],
             flexible=1,
-            spare=(4,),
+            droppable=(4,),
         )
-    elif not found:
+    elif not saved_watches:
         app.note(
             f"no question is saved; to save one (at most {MAX_WATCHES}): {typed('watch WORDS --save NAME')}"
         )
 
 
-def _options(one: Watch) -> str:
+def _format_filters(saved: Watch) -> str:
     """Return the filters that do not already stand among the words."""
     filters = [
-        *(("tag", tag) for tag in one.tags),
-        *([("author", person_ref(one.author, one.author_name))] if one.author else []),
-        *([("kind", one.kind)] if one.kind else []),
-        *([("since", _day(one.since))] if one.since is not None else []),
+        *(("tag", tag) for tag in saved.tags),
+        *([("author", person_ref(saved.author, saved.author_name))] if saved.author else []),
+        *([("kind", saved.kind)] if saved.kind else []),
+        *([("since", _format_day(saved.since))] if saved.since is not None else []),
     ]
-    words = one.query.split()
+    words = saved.query.split()
 
-    def is_typed(name: str, value: str) -> bool:
-        begin = f"tag:{value}" if name == "tag" else f"{name}:"
-        return any(word.startswith(begin) for word in words)
+    def is_in_query(name: str, value: str) -> bool:
+        prefix = f"tag:{value}" if name == "tag" else f"{name}:"
+        return any(word.startswith(prefix) for word in words)
 
-    flags = {"team": one.circle, "folder": one.folder, "from": one.dated_from, "until": one.dated_until}
-    shown = [f"{name}:{value}" for name, value in filters if not is_typed(name, value)]
-    shown += [f"--{name} {value}" for name, value in flags.items() if value]
-    return sanitized(" ".join(shown + ["(pages and notes)"] * one.only_texts))
+    flags = {
+        "team": saved.circle,
+        "folder": saved.folder,
+        "from": saved.dated_from,
+        "until": saved.dated_until,
+    }
+    parts = [f"{name}:{value}" for name, value in filters if not is_in_query(name, value)]
+    parts += [f"--{name} {value}" for name, value in flags.items() if value]
+    return sanitized(" ".join(parts + ["(pages and notes)"] * saved.only_texts))
 
 
-def _day(time_ms: int) -> str:
+def _format_day(time_ms: int) -> str:
     try:
         return datetime.fromtimestamp(time_ms / 1000).strftime("%Y-%m-%d")
     except (OverflowError, OSError, ValueError):
-        return moment(time_ms)
+        return format_time(time_ms)
 
 
 @watch.command(
@@ -257,20 +267,20 @@ def _day(time_ms: int) -> str:
     examples=["pkn watch remove layers", "pkn watch remove --folder policies --team aero"],
 )
 @click.argument("name", required=False)
-@_page
-@_folder
-@_circle
+@_page_option
+@_folder_option
+@_circle_option
 @click.option("--author", metavar="PERSON", help="The person whose tree has the folder.")
 def remove(
     app: App, name: str | None, item: str | None, folder: str | None, circle: str | None, author: str | None
 ) -> None:
     """Remove a saved question and its matches, or stop watching."""
-    wanted = _wanted(item, folder, circle, author)
-    if (name is None) == (wanted == WatchedRequest()):
+    request = _build_watched_request(item, folder, circle, author)
+    if (name is None) == (request == WatchedRequest()):
         raise click.UsageError("give either the NAME of a saved question, or --page or --folder")
     if name is None:
-        app.say(f"no longer watching {_called(app.answer(END_WATCHING, wanted))}")
+        app.say(f"no longer watching {_describe_watched(app.call_for_result(END_WATCHING, request))}")
         return
-    gone = app.answer(REMOVE_WATCH.of(name))
-    question = " ".join(part for part in (sanitized(gone.query), _options(gone)) if part)
-    app.say(f"{sanitized(gone.name)} is removed; it was: {question}")
+    removed = app.call_for_result(REMOVE_WATCH.of(name))
+    question = " ".join(part for part in (sanitized(removed.query), _format_filters(removed)) if part)
+    app.say(f"{sanitized(removed.name)} is removed; it was: {question}")

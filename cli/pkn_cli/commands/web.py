@@ -9,8 +9,8 @@ import click
 from pkn_cli.browser import open_page
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import age, moment
+from pkn_cli.output.amounts import format_age, format_time
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.phones import PAIR_PHONE, PHONES, UNPAIR_PHONE, Pairing, Phone
@@ -39,17 +39,17 @@ def web(app: App, off: str | None, no_browser: bool, phone: bool, paired: bool, 
     if sum(map(bool, (off, phone, paired, unpair))) > 1:
         raise click.UsageError("give only one of off, --phone, --paired and --unpair")
     if phone:
-        _print_pairing(app, app.answer(PAIR_PHONE))
+        _print_pairing(app, app.call_for_result(PAIR_PHONE))
     elif paired:
-        _print_phones(app, app.answer(PHONES).phones)
+        _print_phones(app, app.call_for_result(PHONES).phones)
     elif unpair is not None:
-        app.note(f"{app.answer(UNPAIR_PHONE.of(str(unpair))).name} is no longer paired")
+        app.note(f"{app.call_for_result(UNPAIR_PHONE.of(str(unpair))).name} is no longer paired")
     else:
         _open_or_close(app, off=bool(off), no_browser=no_browser)
 
 
 def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
-    address = app.answer(CLOSE_BROWSER if off else OPEN_BROWSER).url
+    address = app.call_for_result(CLOSE_BROWSER if off else OPEN_BROWSER).url
     if address is None:
         app.note("the page is closed, and all browsers are forgotten")
     elif no_browser:
@@ -60,7 +60,7 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
 
 def _print_pairing(app: App, pairing: Pairing) -> None:
     """Print the advice first, so that the code stays on a small screen."""
-    app.note(f"open this on your phone; it pairs one browser, until {moment(pairing.expires)}")
+    app.note(f"open this on your phone; it pairs one browser, until {format_time(pairing.expires)}")
     app.note("that browser will read all your notes and write as you, so show it to nobody else")
     if pairing.proxy_to:
         app.note(f"a reverse proxy has to pass requests on to {pairing.proxy_to}")
@@ -69,7 +69,7 @@ def _print_pairing(app: App, pairing: Pairing) -> None:
         app.note(f"in another network of this machine: {url}")
     if pairing.url.startswith("https://127."):
         app.note("no phone can reach it, because the setting listen keeps pknd on this machine")
-    code = qr_code(pairing.url, beside=2)
+    code = qr_code(pairing.url, reserved_lines=2)
     if not code:
         app.note("a larger terminal shows a QR code, and so does Settings in the browser")
     app.say("\n".join((*code, pairing.url)))
@@ -81,9 +81,14 @@ def _print_phones(app: App, phones: Sequence[Phone]) -> None:
         return
     print_table(
         ["number", "name", "paired", "last used", "address"],
-        [[one.number, one.name, age(one.paired), age(one.last_seen), one.address] for one in phones],
+        [
+            [phone.number, phone.name, format_age(phone.paired), format_age(phone.last_seen), phone.address]
+            for phone in phones
+        ],
         flexible=1,
     )
-    for one in phones:
-        if not one.reachable:
-            app.note(f"the page is not at {one.address} now; pair {one.name} again: {typed('web --phone')}")
+    for phone in phones:
+        if not phone.reachable:
+            app.note(
+                f"the page is not at {phone.address} now; pair {phone.name} again: {typed('web --phone')}"
+            )

@@ -8,14 +8,14 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.numbers import remember_people
-from pkn_cli.output.advised import typed
+from pkn_cli.line_numbers import remember_people
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.hits import corrected
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.hits import describe_correction
 from pkn_cli.output.items import ref_of, title_of
-from pkn_cli.output.people import standing
+from pkn_cli.output.people import relationship_label
 from pkn_cli.output.references import author_name, key_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_terminal
 from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, WhoRequest
@@ -42,26 +42,26 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
     summaries on this machine and asks no peer, so nobody learns your question.
     """
-    found = app.answer(WHO, WhoRequest(" ".join(words), limit))
-    numbered = remember_people(app.home, [one.author for one in found.people])
-    for number, one in enumerate(found.people, 1):
+    result = app.call_for_result(WHO, WhoRequest(" ".join(words), limit))
+    numbered = remember_people(app.home, [expert.author for expert in result.people])
+    for number, expert in enumerate(result.people, 1):
         if number > 1:
             app.say()
-        _print(app, one, dim(line_number(number, len(found.people))) if numbered else "")
-    for word in found.corrected:
-        app.note(corrected(word))
-    if not found.people:
-        app.note(f"no item on this machine is about {found.query!r}")
-    if not found.people or is_terminal(sys.stdout):
+        _print_expert(app, expert, dim(line_number(number, len(result.people))) if numbered else "")
+    for correction in result.corrected:
+        app.note(describe_correction(correction))
+    if not result.people:
+        app.note(f"no item on this machine is about {result.query!r}")
+    if not result.people or is_terminal(sys.stdout):
         app.note(f"no other computer was asked; {typed('query')} asks them")
-    if found.meaning_problem:
-        app.note(sanitized(found.meaning_problem))
+    if result.meaning_problem:
+        app.note(sanitized(result.meaning_problem))
 
 
-def _print(app: App, one: Expert, before: str) -> None:
-    own = one.trust is Trust.SELF
-    name = author_name(one.author, one.author_name, claimed=one.author_claimed, own=own)
-    about = "" if own else f"  {key_ref(one.author)}, {standing(one)}"
-    app.say(f"{before}{name}{about}, {count(one.matching, 'item')}")
-    for item in one.items:
+def _print_expert(app: App, expert: Expert, prefix: str) -> None:
+    is_self = expert.trust is Trust.SELF
+    name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=is_self)
+    details = "" if is_self else f"  {key_ref(expert.author)}, {relationship_label(expert)}"
+    app.say(f"{prefix}{name}{details}, {count(expert.matching, 'item')}")
+    for item in expert.items:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")

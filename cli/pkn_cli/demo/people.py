@@ -18,24 +18,24 @@ from typing import Any, NamedTuple
 import click
 
 from pkn_cli.context import App
-from pkn_cli.demo.signals import interruptible, uninterrupted
+from pkn_cli.demo.signals import defer_interrupts, interrupt_on_signals
 from pkn_cli.failures import Failure
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import bold
-from pkn_cli.service.manager import installed
-from pkn_cli.starting import stop_patiently
+from pkn_cli.service.manager import installed_service
+from pkn_cli.starting import stop_daemon_when_ready
 from pkn_system import system
 
-GARDENS = Path(__file__).with_name("gardens")
+SAMPLE_NOTES_FOLDER = Path(__file__).with_name("gardens")
 DEADLINE_SECONDS = 60.0
 """Time for a record to arrive, on a very busy machine."""
-_COMMAND_SECONDS = 600.0
-_PAUSE_SECONDS = 0.05
-_LOG_LINES = 20
+_COMMAND_TIMEOUT_SECONDS = 600.0
+_POLL_SECONDS = 0.05
+_LOG_TAIL_LINES = 20
 _SHOWN_LINK_CHARS = 12
 # In a file, so that they also hold after a restart. The browser's cookie is named after the port, so the
 # usual port would sign the user out of their real pkn.
-_SETTINGS = """listen = "127.0.0.1:0"
+_CONFIG_TEMPLATE = """listen = "127.0.0.1:0"
 mdns = {mdns}
 open_port = false
 notifications = false
@@ -76,28 +76,28 @@ class Person:
         self.environment = {**os.environ, "PKN_HOME": str(self.home)}
         self._on_step = on_step
         self.home.mkdir(mode=0o700)
-        (self.home / "config.toml").write_text(_SETTINGS.format(mdns=str(mdns).lower()), "utf-8")
+        (self.home / "config.toml").write_text(_CONFIG_TEMPLATE.format(mdns=str(mdns).lower()), "utf-8")
 
     def start(self, *options: str, show: bool = True) -> None:
         # An interrupted start could leave a daemon that nobody can stop yet.
-        with uninterrupted():
+        with defer_interrupts():
             self.pkn("up", "--name", self.name, *options, show=show)
 
     def stop(self) -> None:
         """Stop the daemon, and remove what it has outside its home."""
-        stop_patiently(App(str(self.home)))
-        if service := installed(self.home):
+        stop_daemon_when_ready(App(str(self.home)))
+        if service := installed_service(self.home):
             service.remove()
         socket_folder = system.control_path(self.home).parent
         if socket_folder != self.home:
             shutil.rmtree(socket_folder, ignore_errors=True)
 
-    def import_garden(self, *, show: bool = True) -> None:
+    def import_sample_notes(self, *, show: bool = True) -> None:
         # A copy, since the ignore file of a virtual environment leaves out all that lies in it.
-        garden = self.home.parent / "gardens" / self.name.lower()
-        shutil.copytree(GARDENS / garden.name, garden, copy_function=shutil.copyfile)
-        garden.chmod(0o700)
-        self.pkn("import", str(garden), "--yes", show=show)
+        notes_folder = self.home.parent / "gardens" / self.name.lower()
+        shutil.copytree(SAMPLE_NOTES_FOLDER / notes_folder.name, notes_folder, copy_function=shutil.copyfile)
+        notes_folder.chmod(0o700)
+        self.pkn("import", str(notes_folder), "--yes", show=show)
 
     def pkn(self, *words: str, text: str = "", show: bool = True, may_fail: bool = False) -> str:
         """Run a command with `text` on standard input, and return its standard output.
@@ -109,12 +109,12 @@ class Person:
         if status != 0 and not may_fail:
             raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
         if show:
-            self._on_step(Step(self.name, self._as_typed(words), output, errors))
+            self._on_step(Step(self.name, self._format_command(words), output, errors))
         return output
 
     def pkn_on_screen(self, *words: str) -> None:
         """Show a command, and let it fit its result to the user's terminal. Its advice is left out."""
-        click.echo(bold(f"{self.name} $ {self._as_typed(words)}"))
+        click.echo(bold(f"{self.name} $ {self._format_command(words)}"))
         status, _, errors = self._run(words, "", stdout=None)
         if status != 0:
             raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
@@ -130,7 +130,7 @@ class Person:
     def log_tail(self) -> str:
         log = self.home / "pknd.log"
         lines = log.read_text("utf-8", "replace").splitlines() if log.exists() else []
-        return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_LINES:]])
+        return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_TAIL_LINES:]])
 
     def _run(
         self, words: Sequence[str], text: str, *, stdout: int | None = subprocess.PIPE
@@ -139,7 +139,7 @@ class Person:
         # Apart, so that Ctrl-C reaches only the demo, which decides when a command may end.
         with system.start_detached([*self.program, *words], environment=self.environment, **pipes) as process:
             try:
-                output, errors = process.communicate(text.encode(), timeout=_COMMAND_SECONDS)
+                output, errors = process.communicate(text.encode(), timeout=_COMMAND_TIMEOUT_SECONDS)
             except subprocess.TimeoutExpired:
                 raise DemoFailed(f"{self.name}: pkn {' '.join(words)} did not end") from None
             finally:
@@ -147,23 +147,23 @@ class Person:
                 process.wait()
         return process.returncode, (output or b"").decode(errors="replace"), errors.decode(errors="replace")
 
-    def _as_typed(self, words: Sequence[str]) -> str:
-        return " ".join(["pkn", *map(self._shortened, words)])
+    def _format_command(self, words: Sequence[str]) -> str:
+        return " ".join(["pkn", *map(self._shorten_argument, words)])
 
-    def _shortened(self, word: str) -> str:
+    def _shorten_argument(self, argument: str) -> str:
         """Write a word as the person would type it."""
-        if word.startswith("PKN"):
-            return word[:_SHOWN_LINK_CHARS] + "…"
-        return system.shell_quote(item_ref(word.removeprefix(f"{self.home.parent}{os.sep}")))
+        if argument.startswith("PKN"):
+            return argument[:_SHOWN_LINK_CHARS] + "…"
+        return system.shell_quote(item_ref(argument.removeprefix(f"{self.home.parent}{os.sep}")))
 
 
 @contextmanager
-def invented(
+def demo_people(
     *names: str, mdns: bool = False, on_step: Callable[[Step], None] = print_step
 ) -> Iterator[list[Person]]:
     """Make a home for each name. At the end, also after Ctrl-C, stop the daemons and delete the homes."""
     people: list[Person] = []
-    with interruptible():
+    with interrupt_on_signals():
         folder = Path(tempfile.mkdtemp(prefix="pkn-demo-")).resolve()
         try:
             people.extend(Person(name, folder, mdns=mdns, on_step=on_step) for name in names)
@@ -173,25 +173,25 @@ def invented(
                 click.echo(person.log_tail(), err=True)
             raise
         finally:
-            with uninterrupted():
-                together(people, Person.stop)
+            with defer_interrupts():
+                run_in_parallel(people, Person.stop)
                 shutil.rmtree(folder, ignore_errors=True)
 
 
-def together(people: Sequence[Person], action: Callable[[Person], object]) -> None:
+def run_in_parallel(people: Sequence[Person], action: Callable[[Person], object]) -> None:
     """Let all people do the same at once, and wait for the last of them."""
-    with uninterrupted(), ThreadPoolExecutor(max(len(people), 1)) as pool:
+    with defer_interrupts(), ThreadPoolExecutor(max(len(people), 1)) as pool:
         list(pool.map(action, people))
 
 
-def wait_for(what: str, happened: Callable[[], bool]) -> None:
+def wait_for(description: str, condition: Callable[[], bool]) -> None:
     """Ask again until it is so.
 
     Raises:
         DemoFailed: the deadline has passed.
     """
     deadline = time.monotonic() + DEADLINE_SECONDS  # noqa: TID251
-    while not happened():
+    while not condition():
         if time.monotonic() > deadline:  # noqa: TID251
-            raise DemoFailed(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}")
-        time.sleep(_PAUSE_SECONDS)
+            raise DemoFailed(f"waited {DEADLINE_SECONDS:.0f} s in vain for {description}")
+        time.sleep(_POLL_SECONDS)

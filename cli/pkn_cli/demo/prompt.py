@@ -11,9 +11,9 @@ from contextlib import suppress
 import click
 
 from pkn_cli.demo.people import Person
-from pkn_cli.demo.signals import uninterrupted
+from pkn_cli.demo.signals import defer_interrupts
 
-_LEAVING = ("exit", "quit", "q")
+_EXIT_COMMANDS = ("exit", "quit", "q")
 
 
 def run_prompt(people: Sequence[Person]) -> None:
@@ -24,20 +24,20 @@ def run_prompt(people: Sequence[Person]) -> None:
     person = people[0]
     while True:
         try:
-            words = words_of(input("demo> "))
+            words = split_line(input("demo> "))
         except EOFError:
             click.echo()
             return
         except ValueError:
             click.echo("A quote is not closed. Type the line again.")
             continue
-        if words and words[0] in _LEAVING:
+        if words and words[0] in _EXIT_COMMANDS:
             return
         if words:
             person = _run_line(people, person, words)
 
 
-def words_of(line: str, *, separator: str = os.sep) -> list[str]:
+def split_line(line: str, *, separator: str = os.sep) -> list[str]:
     """Split a line as a shell does. A backslash escapes nothing where it is the `separator` of folders."""
     splitter = shlex.shlex(line, posix=True)
     splitter.whitespace_split = True
@@ -55,6 +55,6 @@ def _run_line(people: Sequence[Person], previous: Person, words: list[str]) -> P
         return previous
     arguments = words[2:] if words[1:2] == ["pkn"] else words[1:]
     # Ctrl-C reaches the command itself, and then ends only that.
-    with suppress(KeyboardInterrupt), uninterrupted():
+    with suppress(KeyboardInterrupt), defer_interrupts():
         subprocess.run([*person.program, *arguments], env=person.environment, check=False)
     return person

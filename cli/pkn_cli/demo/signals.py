@@ -9,33 +9,35 @@ from contextlib import AbstractContextManager, contextmanager
 from types import FrameType
 
 # Each system has only some of them.
-_ENDING = [number for number in signal.Signals if number.name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")]
+_EXIT_SIGNALS = [
+    number for number in signal.Signals if number.name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK")
+]
 
 
-def interruptible() -> AbstractContextManager[None]:
+def interrupt_on_signals() -> AbstractContextManager[None]:
     """Treat a closed terminal and `kill` like Ctrl-C."""
-    return _handled_by(signal.default_int_handler)
+    return _with_signal_handler(signal.default_int_handler)
 
 
 @contextmanager
-def uninterrupted() -> Iterator[None]:
+def defer_interrupts() -> Iterator[None]:
     """Put off an interruption until the block has ended."""
     received: list[int] = []
-    with _handled_by(lambda number, _: received.append(number)):
+    with _with_signal_handler(lambda number, _: received.append(number)):
         yield
     if received:
         raise KeyboardInterrupt
 
 
 @contextmanager
-def _handled_by(handler: Callable[[int, FrameType | None], object]) -> Iterator[None]:
+def _with_signal_handler(handler: Callable[[int, FrameType | None], object]) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         # Other threads get no signals.
         yield
         return
-    earlier = {number: signal.signal(number, handler) for number in _ENDING}
+    previous_handlers = {number: signal.signal(number, handler) for number in _EXIT_SIGNALS}
     try:
         yield
     finally:
-        for number, earlier_handler in earlier.items():
-            signal.signal(number, earlier_handler)
+        for number, previous_handler in previous_handlers.items():
+            signal.signal(number, previous_handler)

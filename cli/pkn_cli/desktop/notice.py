@@ -7,20 +7,20 @@ from contextlib import suppress
 
 from pkn_system import system
 
-_SHOWN_SECONDS = 15.0
+_DISPLAY_SECONDS = 15.0
 """Windows and GNOME take a notification away when its sender ends."""
 
 
 def notify(title: str, text: str) -> None:
     with suppress(OSError):  # There is no desktop, or nobody has clicked in time.
-        asyncio.run(_show(title, text))
+        asyncio.run(_show_notification(title, text))
 
 
-async def _show(title: str, text: str) -> None:
+async def _show_notification(title: str, text: str) -> None:
     notifier, clicked = system.notifier(), asyncio.Event()
     try:
         await notifier.connect()
         await notifier.show(title, text, clicked.set)
-        await asyncio.wait_for(clicked.wait(), _SHOWN_SECONDS)
+        await asyncio.wait_for(clicked.wait(), _DISPLAY_SECONDS)
     finally:
         await notifier.close()

@@ -15,17 +15,21 @@ from pkn_cli.context import App
 from pkn_cli.desktop.tab import Tab, View
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import read_invitation_file
-from pkn_cli.starting import START_SECONDS, ensure_daemon
+from pkn_cli.starting import START_TIMEOUT_SECONDS, ensure_daemon
 from pkn_protocol.control.invitations import OPEN_INVITATION, OfferRequest
 from pkn_protocol.control.status import OPEN_BROWSER
 from pkn_system import system
 
 _DOUBLE_CLICK_SECONDS = 5.0
 """A later click opens another tab: the user may have closed the first."""
-_STARTING = View("pkn is starting…", "This page goes on by itself.")
-_SLOW = View("pkn is starting…", "This takes longer than usual. If it never ends, restart your computer.")
-_UPGRADING = "pkn is updating your pages for its new version. This happens once, and can take some minutes."
-_AFTER_FAILURE = (
+_STARTING_VIEW = View("pkn is starting…", "This page goes on by itself.")
+_SLOW_START_VIEW = View(
+    "pkn is starting…", "This takes longer than usual. If it never ends, restart your computer."
+)
+_UPGRADING_TEXT = (
+    "pkn is updating your pages for its new version. This happens once, and can take some minutes."
+)
+_FAILURE_ADVICE = (
     "Click the pkn icon to try again. If that fails after a restart of your computer too, "
     "show this page to whoever gave you pkn."
 )
@@ -37,52 +41,52 @@ def open_pkn(app: App, file: Path | None) -> None:
     Raises:
         Failure: no browser came, so the user has seen nothing.
     """
-    with _first_click(app.home) as is_first:
+    with _debounce_click(app.home) as is_first:
         if is_first or file:
-            with Tab(_STARTING) as tab:
-                tab.end_with(_outcome(app, file, tab))
+            with Tab(_STARTING_VIEW) as tab:
+                tab.end_with(_start_and_get_outcome(app, file, tab))
 
 
-def _outcome(app: App, file: Path | None, tab: Tab) -> str | View:
+def _start_and_get_outcome(app: App, file: Path | None, tab: Tab) -> str | View:
     try:
         invitation = None if file is None else read_invitation_file(file)
     except Failure as error:
         advice = "Save the file from the mail again, or ask your colleague for a new invitation."
-        return View("This invitation does not open.", in_sentences(error), advice)
-    slow_from = time.monotonic() + START_SECONDS  # noqa: TID251
+        return View("This invitation does not open.", describe_error(error), advice)
+    slow_after = time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
 
-    def show(upgrade: str) -> None:
-        if upgrade:
-            tab.show(View(_STARTING.heading, _UPGRADING, detail=upgrade))
-        elif time.monotonic() > slow_from:  # noqa: TID251
-            tab.show(_SLOW)
+    def show_progress(upgrade_progress: str) -> None:
+        if upgrade_progress:
+            tab.show(View(_STARTING_VIEW.heading, _UPGRADING_TEXT, detail=upgrade_progress))
+        elif time.monotonic() > slow_after:  # noqa: TID251
+            tab.show(_SLOW_START_VIEW)
 
     try:
-        ensure_daemon(app, [], show)
+        ensure_daemon(app, [], show_progress)
         if invitation is None:
             return app.client.call(OPEN_BROWSER).url or ""
         return app.client.call(OPEN_INVITATION, OfferRequest(invitation)).url or ""
     except Exception as error:  # A traceback would reach nobody.
-        where = f"A text editor opens the settings (config.toml) and the log (pknd.log) in {app.home}"
-        return View("pkn did not start.", in_sentences(error), _AFTER_FAILURE, where)
+        files_hint = f"A text editor opens the settings (config.toml) and the log (pknd.log) in {app.home}"
+        return View("pkn did not start.", describe_error(error), _FAILURE_ADVICE, files_hint)
 
 
-def in_sentences(error: Exception) -> str:
+def describe_error(error: Exception) -> str:
     if isinstance(error, Failure):
         parts = filter(None, (error.message.removeprefix("pknd did not start: "), error.hint))
-        return " ".join(f"{_capitalised(part).removesuffix('.')}." for part in parts)
+        return " ".join(f"{_capitalise(part).removesuffix('.')}." for part in parts)
     if isinstance(error, OSError) and error.filename:
         return f"{error.filename}: {error.strerror}."
     return f"{type(error).__name__}: {error}"
 
 
-def _capitalised(text: str) -> str:
+def _capitalise(text: str) -> str:
     is_name = text.startswith("pkn") or not text.partition(" ")[0].isalpha()
     return text if is_name else text[0].upper() + text[1:]
 
 
 @contextmanager
-def _first_click(home: Path) -> Iterator[bool]:
+def _debounce_click(home: Path) -> Iterator[bool]:
     """Yield False while a click of a moment ago is opening its tab."""
     with ExitStack() as stack:
         try:
@@ -98,10 +102,10 @@ def _first_click(home: Path) -> Iterator[bool]:
             is_first = False
         except OSError:
             is_first = True  # Two tabs are better than none.
-        release = threading.Timer(_DOUBLE_CLICK_SECONDS, stack.close)
-        release.start()
+        release_timer = threading.Timer(_DOUBLE_CLICK_SECONDS, stack.close)
+        release_timer.start()
         try:
             yield is_first
         finally:
-            release.cancel()
-            release.join()
+            release_timer.cancel()
+            release_timer.join()

@@ -21,10 +21,10 @@ from typing import Any, NamedTuple, Self
 from pkn_cli.failures import Failure
 
 _HOST = "127.0.0.1"
-_PATIENCE_SECONDS = 0.4
+_FIRST_PAGE_DELAY_SECONDS = 0.4
 """A running daemon answers within it, so the user sees no page in between."""
 _POLL_SECONDS = 10.0
-_BROWSER_SECONDS = 120.0
+_BROWSER_TIMEOUT_SECONDS = 120.0
 """Time for a browser's cold start, or for the next request of a tab in the background."""
 _HEADERS = {
     "Content-Type": "text/html; charset=utf-8",
@@ -41,27 +41,27 @@ class View(NamedTuple):
     detail: str = ""
 
 
-_USED = View("This address has been used.", "Click the pkn icon again.")
+_USED_ADDRESS_VIEW = View("This address has been used.", "Click the pkn icon again.")
 
 
 class Tab:
     def __init__(self, view: View) -> None:
         self._view = view
-        self._shown: View | None = None
+        self._last_sent_view: View | None = None
         self._outcome: str | View | None = None
         self._changed = threading.Condition()
-        self._over = threading.Event()
+        self._finished = threading.Event()
         # Other users can read the browser's command line, so the address there opens once.
-        self._entrance: str | None = f"/{secrets.token_urlsafe(16)}"
+        self._one_time_path: str | None = f"/{secrets.token_urlsafe(16)}"
         self._path = f"/{secrets.token_urlsafe(16)}"
         # HTTPServer would look up the machine's name, which can take a Mac half a minute.
-        self._server = ThreadingTCPServer((_HOST, 0), partial(_Request, self))
+        self._server = ThreadingTCPServer((_HOST, 0), partial(_RequestHandler, self))
         self._server.daemon_threads = True
 
     def __enter__(self) -> Self:
         # Some browsers' commands return only when their window is closed.
-        for work in (partial(self._server.serve_forever, 0.1), self._open_browser):
-            threading.Thread(target=work, daemon=True).start()
+        for target in (partial(self._server.serve_forever, 0.1), self._open_browser):
+            threading.Thread(target=target, daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -78,44 +78,44 @@ class Tab:
         with self._changed:
             self._outcome = outcome
             self._changed.notify_all()
-        self._over.wait(_BROWSER_SECONDS)
-        if self._entrance is None:
+        self._finished.wait(_BROWSER_TIMEOUT_SECONDS)
+        if self._one_time_path is None:
             return
         if isinstance(outcome, View):
             raise Failure("start-failed", outcome.heading, outcome.text)
         raise Failure("no-browser", "pkn runs, but no browser opened", "choose a default browser")
 
-    def answer(self, request: _Request) -> None:
+    def handle_request(self, request: _RequestHandler) -> None:
         with self._changed:
-            if _is_same(request.path, self._entrance):
-                self._entrance = None
+            if _matches_secret(request.path, self._one_time_path):
+                self._one_time_path = None
                 return request.redirect(self._path)
-            if not _is_same(request.path, self._path):
-                return request.page(_USED, HTTPStatus.NOT_FOUND)
+            if not _matches_secret(request.path, self._path):
+                return request.send_page(_USED_ADDRESS_VIEW, HTTPStatus.NOT_FOUND)
             # The browser keeps the last page on the screen while it waits for the next.
             self._changed.wait_for(
-                lambda: self._outcome is not None or self._shown not in (None, self._view),
-                _POLL_SECONDS if self._shown else _PATIENCE_SECONDS,
+                lambda: self._outcome is not None or self._last_sent_view not in (None, self._view),
+                _POLL_SECONDS if self._last_sent_view else _FIRST_PAGE_DELAY_SECONDS,
             )
             if self._outcome is None:
-                self._shown = self._view
-                return request.page(self._view, HTTPStatus.OK, goes_on=True)
+                self._last_sent_view = self._view
+                return request.send_page(self._view, HTTPStatus.OK, refresh=True)
             if isinstance(self._outcome, View):
-                request.page(self._outcome, HTTPStatus.OK)
+                request.send_page(self._outcome, HTTPStatus.OK)
             else:
                 request.redirect(self._outcome)
-            return self._over.set()
+            return self._finished.set()
 
     def _open_browser(self) -> None:
-        if not webbrowser.open(f"http://{_HOST}:{self._server.server_address[1]}{self._entrance}"):
-            self._over.set()
+        if not webbrowser.open(f"http://{_HOST}:{self._server.server_address[1]}{self._one_time_path}"):
+            self._finished.set()
 
 
-def _is_same(path: str, secret: str | None) -> bool:
+def _matches_secret(path: str, secret: str | None) -> bool:
     return secret is not None and secrets.compare_digest(path.encode(), secret.encode())
 
 
-class _Request(BaseHTTPRequestHandler):
+class _RequestHandler(BaseHTTPRequestHandler):
     timeout = _POLL_SECONDS
 
     def __init__(self, tab: Tab, *arguments: Any) -> None:
@@ -124,16 +124,16 @@ class _Request(BaseHTTPRequestHandler):
             super().__init__(*arguments)
 
     def do_GET(self) -> None:
-        self._tab.answer(self)
+        self._tab.handle_request(self)
 
     def redirect(self, address: str) -> None:
         self._send(HTTPStatus.SEE_OTHER, {"Location": address}, b"")
 
-    def page(self, view: View, status: HTTPStatus, *, goes_on: bool = False) -> None:
+    def send_page(self, view: View, status: HTTPStatus, *, refresh: bool = False) -> None:
         texts = {name: escape(text) for name, text in view._asdict().items()}
         template = Template(Path(__file__).with_name("tab.html").read_text("utf-8"))
-        page = template.substitute(texts, busy="true" if goes_on else "false")
-        self._send(status, {"Refresh": "1"} if goes_on else {}, page.encode("utf-8", "replace"))
+        page = template.substitute(texts, busy="true" if refresh else "false")
+        self._send(status, {"Refresh": "1"} if refresh else {}, page.encode("utf-8", "replace"))
 
     def log_message(self, *_: object, **__: object) -> None:
         """Keep the secret paths out of the desktop's log."""

@@ -7,10 +7,13 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """`found` is one sentence without a full stop. `next` mends a fault, and `hint` is other advice."""
+    """`message` is one sentence without a full stop.
+
+    `next_step` mends a fault, and `hint` is other advice.
+    """
 
     check: str
-    found: str
-    next: str = ""
+    message: str
+    next_step: str = ""
     hint: str = ""
     since: int | None = None

@@ -9,44 +9,44 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import format_time
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import Status
 
-_UNAWARE_RELEASES = tuple(f"0.{minor}." for minor in range(1, 7))
+_OLD_RELEASE_PREFIXES = tuple(f"0.{minor}." for minor in range(1, 7))
 """These daemons do not notice an upgrade. Reading the installed version would slow every status."""
 
 
-def print_alert(app: App, code: str, text: str, step: str, since: int | None) -> None:
+def print_alert(app: App, code: str, text: str, next_step: str, since: int | None) -> None:
     app.say()
-    app.advise(f"{code}: {text}" + (f" (since {moment(since)})" if since else ""))
-    if step:
-        app.say(f"  → {sanitized(step)}")
+    app.say_wrapped(f"{code}: {text}" + (f" (since {format_time(since)})" if since else ""))
+    if next_step:
+        app.say(f"  → {sanitized(next_step)}")
 
 
 def note_old_daemon(app: App, status: Status) -> None:
-    if status.version.startswith(_UNAWARE_RELEASES):
+    if status.version.startswith(_OLD_RELEASE_PREFIXES):
         app.note(f"your daemon still runs {status.version}; to restart it: {typed('restart')}")
 
 
 def note_defaults(app: App, status: Status) -> None:
     """Tell each default once. A script does not use up the telling on a terminal."""
     for default in status.defaults:
-        if is_due(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
-            change = typed("config set {} {}", default.setting, default.other_value)
-            app.note(f"{default.text}; to prevent that: {change}")
+        if claim_hint(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
+            change_command = typed("config set {} {}", default.setting, default.other_value)
+            app.note(f"{default.text}; to prevent that: {change_command}")
 
 
-def is_due(home: Path, name: str, seconds: float = math.inf) -> bool:
+def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
     """Tell whether a hint has not appeared in this home for so long, and count it as shown now.
 
     An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
     """
-    stamp = home / f".told-{name}"
+    stamp_file = home / f".told-{name}"
     with suppress(OSError):
-        if 0 <= time.time() - stamp.stat().st_mtime < seconds:  # noqa: TID251
+        if 0 <= time.time() - stamp_file.stat().st_mtime < interval_s:  # noqa: TID251
             return False
     with suppress(OSError):
-        stamp.touch(mode=0o600)
+        stamp_file.touch(mode=0o600)
     return True

@@ -11,31 +11,31 @@ from pkn_protocol.amounts import size as size
 if TYPE_CHECKING:
     from pkn_protocol.control.status import Fetching
 
-_SPANS = (("y", 31_556_952), ("d", 86_400), ("h", 3_600), ("min", 60))
+_TIME_UNITS = (("y", 31_556_952), ("d", 86_400), ("h", 3_600), ("min", 60))
 
 
-def span(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Write a length of time in one unit: 40 s, 5 min, 3 h, 12 d, 2 y."""
-    for unit, length in _SPANS:
-        if seconds >= length:
-            return f"{int(seconds // length)} {unit}"
+    for unit, unit_seconds in _TIME_UNITS:
+        if seconds >= unit_seconds:
+            return f"{int(seconds // unit_seconds)} {unit}"
     return f"{max(int(seconds), 0)} s"
 
 
-def age(time_ms: int, now_ms: int | None = None) -> str:
+def format_age(time_ms: int, now_ms: int | None = None) -> str:
     """Write how long ago a moment was; `in 3 h` for one in the future."""
     now = time.time_ns() // 1_000_000 if now_ms is None else now_ms  # noqa: TID251
     seconds = (now - time_ms) / 1000
-    return span(seconds) if seconds >= 0 else f"in {span(-seconds)}"
+    return format_duration(seconds) if seconds >= 0 else f"in {format_duration(-seconds)}"
 
 
 def ago(time_ms: int) -> str:
     """Write `3 d ago`, or `in 3 h`."""
-    text = age(time_ms)
+    text = format_age(time_ms)
     return text if text.startswith("in ") else f"{text} ago"
 
 
-def moment(time_ms: int) -> str:
+def format_time(time_ms: int) -> str:
     """Write a moment in local time, to the minute. A time outside the calendar is written in milliseconds."""
     try:
         return time.strftime("%Y-%m-%d %H:%M", time.localtime(time_ms / 1000))
@@ -43,16 +43,16 @@ def moment(time_ms: int) -> str:
         return f"{time_ms} ms"
 
 
-def date(time_ms: int) -> str:
+def format_date(time_ms: int) -> str:
     """Write a day for midnight in UTC, as dates without a time are stored; any other moment in local time."""
-    day = time_ms % 86_400_000 == 0
+    is_midnight = time_ms % 86_400_000 == 0
     try:
-        return time.strftime("%Y-%m-%d", time.gmtime(time_ms / 1000)) if day else moment(time_ms)
+        return time.strftime("%Y-%m-%d", time.gmtime(time_ms / 1000)) if is_midnight else format_time(time_ms)
     except (OverflowError, OSError, ValueError):
-        return moment(time_ms)
+        return format_time(time_ms)
 
 
-def fetched(fetching: Fetching | None) -> str:
+def format_fetch_progress(fetching: Fetching | None) -> str:
     """Write `1,200 of 10,000 records`; nothing while no record is missing."""
     if fetching is None:
         return ""

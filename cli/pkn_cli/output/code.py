@@ -18,7 +18,7 @@ _THEME = ANSISyntaxTheme(
 )
 
 
-def highlighted(code: str, language: str) -> Text:
+def highlight_code(code: str, language: str) -> Text:
     """Colour code whose language is known."""
     text = Syntax(code, language, theme=_THEME).highlight(code)
     text.rstrip()  # It ends with a line break.

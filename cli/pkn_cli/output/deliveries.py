@@ -19,28 +19,32 @@ def note_undelivered(app: App, groups: Sequence[Undelivered], advice: str = "") 
         app.note(advice)
 
 
-def note_written(app: App, written: Undelivered | None) -> None:
+def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
     """Say where a new record is, unless a connected reader is about to fetch it."""
-    if written is not None and (written.files or not written.online):
-        reason = written.reason or "no other person has it yet"
-        app.note(f"{STAGE_WORDS.get(written.stage, written.stage)}; {reason}")
+    if undelivered is not None and (undelivered.files or not undelivered.online):
+        reason = undelivered.reason or "no other person has it yet"
+        app.note(f"{STAGE_WORDS.get(undelivered.stage, undelivered.stage)}; {reason}")
 
 
 def note_deletions(app: App) -> None:
     """Say where the user's deletions are, unless a connected reader is about to fetch them."""
-    waiting = [] if app.json else [one for one in _waiting(app) if one.deletions]
-    note_undelivered(app, waiting, "readers keep their copies until they hear of it, so keep pkn running")
+    undelivered = [] if app.json else [group for group in _list_undelivered(app) if group.deletions]
+    note_undelivered(app, undelivered, "readers keep their copies until they hear of it, so keep pkn running")
 
 
-def with_deliveries(app: App, reply: Any) -> Any:
+def add_undelivered_changes(app: App, reply: Any) -> Any:
     """For `--json`, add the deletions and removals that no other person has to a reply."""
-    waiting = [one for one in _waiting(app) if one.deletions or one.member_changes] if app.json else []
-    return reply | {"undelivered_changes": list(map(to_json, waiting))} if waiting else reply
+    undelivered = (
+        [group for group in _list_undelivered(app) if group.deletions or group.member_changes]
+        if app.json
+        else []
+    )
+    return reply | {"undelivered_changes": list(map(to_json, undelivered))} if undelivered else reply
 
 
-def _waiting(app: App) -> list[Undelivered]:
+def _list_undelivered(app: App) -> list[Undelivered]:
     try:
-        return [one for one in app.client.call(DELIVER).undelivered if not one.online]
+        return [group for group in app.client.call(DELIVER).undelivered if not group.online]
     except Failure as failure:
         # The act is done, so it must not look failed. An earlier daemon does not know the route.
         if failure.code != ErrorCode.NO_SUCH_ROUTE:

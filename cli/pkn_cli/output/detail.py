@@ -8,26 +8,32 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import ago, count, date, moment, size
-from pkn_cli.output.changes import suggestion_lines
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.items import title_of, verdict_words
+from pkn_cli.output.amounts import ago, count, format_date, format_time, size
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.conflicts import conflict_lines
+from pkn_cli.output.diffs import suggestion_lines
+from pkn_cli.output.items import describe_verdict, title_of
 from pkn_cli.output.references import (
-    after_first_writer,
-    distance_name,
+    distance_label,
     item_ref,
     key_ref,
     name_of,
-    place_of_item,
+    relationship_labels,
     version_ref,
+    with_first_writer,
 )
-from pkn_cli.output.referrals import conversation_lines, origin_lines, passing_lines, state_lines, through
-from pkn_cli.output.sign_offs import standing_lines
+from pkn_cli.output.referrals import (
+    conversation_lines,
+    name_with_speaker,
+    origin_lines,
+    passing_lines,
+    question_state_lines,
+)
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.sign_offs import sign_off_lines
 from pkn_cli.output.tables import field_lines
-from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.texts import text_lines
-from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.control.comments import CHANGED, GONE, AnswerNote
@@ -43,60 +49,75 @@ _MAX_REPLY_DEPTH = 5
 _MAX_FIELD_ENTRIES = 5
 """People or items that a field names, unless all are asked for."""
 _MAX_NOTE_LINES = 20
-_NAME_COLUMNS = 11
-_MARKDOWN = "text/markdown"
+_FIELD_NAME_WIDTH = 11
+_MARKDOWN_TYPE = "text/markdown"
 
 Field = tuple[str, str]
 
 
 def detail_lines(
-    item: ItemDetail, *, every: bool = False, every_link: bool = False, notes: Mapping[str, str] | None = None
+    item: ItemDetail,
+    *,
+    show_all: bool = False,
+    all_links: bool = False,
+    notes: Mapping[str, str] | None = None,
 ) -> Iterator[str]:
-    """Lay out an item, with its excerpt where the text is not here. `every` adds what is folded away, and all
+    """Lay out an item, with its excerpt where the text is not here.
+
+    `show_all` adds what is folded away, and all
     fields of the item's record. `notes` has the texts of the answers' notes by id."""
     title = title_of(item.title)
-    yield from map(bold, _wrapped(title))
-    yield from _about(item)
-    is_piped = columns() is None
+    yield from map(bold, _wrap_to_terminal(title))
+    yield from _header_lines(item)
+    is_piped = terminal_width() is None
     if is_piped:
         # Scripts look for the fields of the record.
-        yield from field_lines([*_record_fields(item), ("link", item_link(sanitized(item.item)))], styled=dim)
+        yield from field_lines(
+            [*_record_fields(item), ("link", item_link(sanitized(item.item)))], style_name=dim
+        )
     text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
-        markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN)
-        for number, line in enumerate(text_lines(text, markdown=markdown, title=title, targets=item.targets)):
+        is_markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN_TYPE)
+        for number, line in enumerate(
+            text_lines(text, markdown=is_markdown, title=title, targets=item.targets)
+        ):
             if number == 0:
                 yield ""
             yield line
-    yield from _spoken_lines(item.spoken)
+    yield from _transcript_lines(item.spoken)
     if item.heard:
-        yield from ("", dim("Recognised words:"), *_spoken_lines(item.heard))
+        yield from ("", dim("Recognised words:"), *_transcript_lines(item.heard))
     if item.recognised:
         yield from ("", dim("(a program recognised words in this file, so some may be wrong)"))
     if (outcome := item.recognition) and outcome.reason:
-        what = (
+        problem = (
             "has no words"
             if outcome.result == "no-words"
             else "could not be read" + " whole" * item.recognised
         )
-        yield from ("", dim(f"(this file {what}: {sanitized(outcome.reason)})"))
+        yield from ("", dim(f"(this file {problem}: {sanitized(outcome.reason)})"))
     if item.text_state is TextState.CUT:
         yield ""
-        yield f"(cut here; to get the whole text: {typed('get {} -o FILE', reference_of(item))})"
+        yield f"(cut here; to get the whole text: {typed('get {} -o FILE', shown_version_ref(item))})"
     if item.has_page:
         yield ""
         yield dim("From the page:" if item.page_text is None else "The page, as you saved it:")
         page = item.page_markdown or item.page_text or item.excerpt
         yield from text_lines(page, markdown=bool(item.page_markdown), title=title)
-    one = "answer" if item.kind == Kind.QUESTION else "comment"
+    noun = "answer" if item.kind == Kind.QUESTION else "comment"
     yield from _thread_lines(
-        item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides, notes=notes or {}
+        item.comments,
+        noun,
+        show_all=show_all,
+        verdicts=item.verdicts,
+        can_decide=item.decides,
+        notes=notes or {},
     )
     fields = [
-        *_near_fields(item, every=every, every_link=every or every_link),
-        *(_record_fields(item) if every and not is_piped else ()),
+        *_related_fields(item, show_all=show_all, all_links=show_all or all_links),
+        *(_record_fields(item) if show_all and not is_piped else ()),
     ]
-    if lines := field_lines(fields, styled=dim):
+    if lines := field_lines(fields, style_name=dim):
         yield ""
         yield from lines
     if not is_piped:
@@ -106,110 +127,132 @@ def detail_lines(
         yield dim(item_link(sanitized(item.item)))
 
 
-def reference_of(item: ItemDetail) -> str:
+def shown_version_ref(item: ItemDetail) -> str:
     """Return the reference of the version that is shown."""
     return version_ref(item.id, item.item, current=item.id in item.heads)
 
 
-def _about(item: ItemDetail) -> Iterator[str]:
+def _header_lines(item: ItemDetail) -> Iterator[str]:
     """Yield a line with reference, author, age, readers and tags, then lines for anything unusual."""
-    reference = reference_of(item)
-    own = item.trust is Trust.SELF
+    reference = shown_version_ref(item)
+    is_own = item.trust is Trust.SELF
     parts = [
         reference,
-        after_first_writer(
-            item.begun_by, sanitized(item.feed or "") or through(item.speaker, name_of(item, own=own))
+        with_first_writer(
+            item.begun_by,
+            sanitized(item.feed or "") or name_with_speaker(item.speaker, name_of(item, own=is_own)),
         )
-        + (f", {key_ref(item.author)}" if item.author_claimed and not own else ""),
-        "" if own else place_of_item(item)[0],
-        ago(item.time) if item.dated is None else date(item.dated),
+        + (f", {key_ref(item.author)}" if item.author_claimed and not is_own else ""),
+        "" if is_own else relationship_labels(item)[0],
+        ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else sanitized(item.kind),
         f"{sanitized(item.media_type or '')} {size(item.size)}"
         if item.text_state is TextState.NONE and item.size
         else "",
         f"{item.width} × {item.height} pixels" if item.width and item.height else "",
-        "" if item.duration_ms is None else length_of(item.duration_ms),
+        "" if item.duration_ms is None else format_play_time(item.duration_ms),
         "" if item.pages is None else count(item.pages, "page"),
         sanitized(item.audience),
         "" if item.folder == "/" else sanitized(item.folder[1:]) + "/",
         "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
         *(f"#{sanitized(tag)}" for tag in item.tags),
     ]
-    first, *others = _wrapped(" · ".join(filter(None, parts)))
+    first, *other_lines = _wrap_to_terminal(" · ".join(filter(None, parts)))
     yield accent(reference) + dim(first.removeprefix(reference))
-    yield from map(dim, others)
+    yield from map(dim, other_lines)
     for verdict in item.verdicts:
-        yield from _wrapped(verdict_words(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else ""))
-    is_over = item.conversation is not None and item.conversation.state in ("solved", "closed")
-    steps = () if is_over else passing_lines(item.passing, reference, own=own)
-    for line in (*standing_lines(item), *state_lines(item.conversation), *steps, *origin_lines(item.origin)):
-        yield from _wrapped(line)
+        yield from _wrap_to_terminal(
+            describe_verdict(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else "")
+        )
+    is_finished = item.conversation is not None and item.conversation.state in ("solved", "closed")
+    steps = () if is_finished else passing_lines(item.passing, reference, own=is_own)
+    for line in (
+        *sign_off_lines(item),
+        *question_state_lines(item.conversation),
+        *steps,
+        *origin_lines(item.origin),
+    ):
+        yield from _wrap_to_terminal(line)
     if item.url:
         yield sanitized(item.url)
     heads = ", ".join(map(item_ref, item.heads))
     if item.heads and item.id not in item.heads:
-        yield from _wrapped(f"this is an earlier version; the current one is {heads}")
+        yield from _wrap_to_terminal(f"this is an earlier version; the current one is {heads}")
     else:
-        for line in unshown_lines(item):
-            yield from _wrapped(line)
+        for line in conflict_lines(item):
+            yield from _wrap_to_terminal(line)
     if item.ended:
-        yield from _wrapped("moved to other readers" if item.ended == "moved" else "erased for good")
+        yield from _wrap_to_terminal("moved to other readers" if item.ended == "moved" else "erased for good")
     elif item.trashed is not None:
-        by = "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
-        yield from _wrapped(f"moved to the trash{by}, {ago(item.trashed)}")
+        by_text = (
+            "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
+        )
+        yield from _wrap_to_terminal(f"moved to the trash{by_text}, {ago(item.trashed)}")
     if item.size and not item.have_payload:
-        yield from _wrapped(_whereabouts(item))
+        yield from _wrap_to_terminal(_describe_location(item))
 
 
-def length_of(duration_ms: int) -> str:
+def format_play_time(duration_ms: int) -> str:
     """Return `3:05 min` or `1:02:09 h`."""
     seconds = round(duration_ms / 1000)
     return f"{format_duration(seconds)} {'min' if seconds < 3600 else 'h'}"
 
 
-def _spoken_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
+def _transcript_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:
     """Lay out the words of a recording, each paragraph after its time and speaker."""
     for paragraph in paragraphs:
         time = f"[{format_duration(paragraph.seconds)}]"
         speaker = f"{sanitized(paragraph.speaker)}: " if paragraph.speaker else ""
-        first, *others = _wrapped(f"{time} {speaker}{sanitized(paragraph.text, prose=True)}")
-        yield from ("", dim(time) + first.removeprefix(time), *others)
+        first, *other_lines = _wrap_to_terminal(f"{time} {speaker}{sanitized(paragraph.text, prose=True)}")
+        yield from ("", dim(time) + first.removeprefix(time), *other_lines)
 
 
-def _wrapped(text: str) -> list[str]:
-    return wrap(text, columns() or display_width(text))
+def _wrap_to_terminal(text: str) -> list[str]:
+    return wrap(text, terminal_width() or display_width(text))
 
 
-def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator[Field]:
+def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Iterator[Field]:
     """Yield versions, ratings, tags by others, and the items that are connected with this one."""
     if item.versions > 1:
-        people = [name_of(one, own=one.own) for one in item.contributors]
-        yield "versions", f"{item.versions} by {_some(people, every)}"
-    yield "rated", _rating(item, every)
+        people = [name_of(contributor, own=contributor.own) for contributor in item.contributors]
+        yield "versions", f"{item.versions} by {_join_names(people, show_all)}"
+    yield "rated", _format_ratings(item, show_all)
     tags = defaultdict[str, list[str]](list)
     for tag in item.tags_by:
         tags[sanitized(tag.tag)].append(name_of(tag, own=tag.own))
-    yield "tagged", _some([f"#{tag} ({_some(names, every)})" for tag, names in tags.items()], every)
+    yield (
+        "tagged",
+        _join_names([f"#{tag} ({_join_names(names, show_all)})" for tag, names in tags.items()], show_all),
+    )
     shares = [
-        f"{name_of(one, own=one.own)}, {ago(one.time)}{f': {sanitized(one.note)}' if one.note else ''}"
-        for one in item.shares
+        f"{name_of(share, own=share.own)}, "
+        f"{ago(share.time)}{f': {sanitized(share.note)}' if share.note else ''}"
+        for share in item.shares
     ]
-    yield from _rows("shared by", shares, every)
+    yield from _list_field("shared by", shares, show_all)
     if item.cut_from is not None:
-        yield from _rows("cut from", [_named(item.cut_from)], every)
+        yield from _list_field("cut from", [_format_reference(item.cut_from)], show_all)
     elif item.speaker is None:
         yield "cut from", item_ref(item.derived_from) if item.derived_from else ""
-    yield from _rows("cuttings", [_named(one) for one in item.cuttings], every)
-    yield from _rows("transcript", [_named(one) for one in item.transcripts if one.id != item.item], every)
-    yield from _rows("annexes", [_named(one) for one in item.annexes], every)
+    yield from _list_field("cuttings", [_format_reference(cutting) for cutting in item.cuttings], show_all)
+    yield from _list_field(
+        "transcript",
+        [_format_reference(transcript) for transcript in item.transcripts if transcript.id != item.item],
+        show_all,
+    )
+    yield from _list_field("annexes", [_format_reference(annex) for annex in item.annexes], show_all)
     # Each item once.
-    named = {one.id for one in item.cuttings}
-    links = [one for one in item.backlinks if one.id not in named]
-    near = [_named(one) for one in links if every_link or not one.stranger]
-    yield from _rows("linked by", near, every_link, of=len(links))
-    named |= {one.id for one in links}
-    yield from _rows("related", [_named(one) for one in item.related if one.id not in named], every)
+    listed_ids = {cutting.id for cutting in item.cuttings}
+    links = [link for link in item.backlinks if link.id not in listed_ids]
+    link_rows = [_format_reference(link) for link in links if all_links or not link.stranger]
+    yield from _list_field("linked by", link_rows, all_links, total=len(links))
+    listed_ids |= {link.id for link in links}
+    yield from _list_field(
+        "related",
+        [_format_reference(related) for related in item.related if related.id not in listed_ids],
+        show_all,
+    )
 
 
 def _record_fields(item: ItemDetail) -> Iterator[Field]:
@@ -217,10 +260,10 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
     content = [sanitized(item.media_type or ""), size(item.size) if item.size else ""]
     yield "item", sanitized(item.id)
     yield "author", sanitized(item.author)
-    yield "written", moment(item.time)
-    yield "dated", "" if item.dated is None else date(item.dated)
-    yield "expires", "" if item.expires is None else moment(item.expires)
-    yield "content", ", ".join([*filter(None, content), _whereabouts(item)]) if item.size else ""
+    yield "written", format_time(item.time)
+    yield "dated", "" if item.dated is None else format_date(item.dated)
+    yield "expires", "" if item.expires is None else format_time(item.expires)
+    yield "content", ", ".join([*filter(None, content), _describe_location(item)]) if item.size else ""
     yield "language", sanitized(item.lang or "")
     yield "file", sanitized(item.name or "")
     yield "links to", ", ".join(map(item_ref, item.links))
@@ -229,126 +272,136 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
     yield "signature", "good" if item.verified else "not checked"
 
 
-def _whereabouts(item: ItemDetail) -> str:
+def _describe_location(item: ItemDetail) -> str:
     """Say where the content is."""
     if item.have_payload:
         return "on this machine"
-    held = count(len(item.sources), "peer") if item.sources else "no known peer"
-    return f"not on this machine, held by {held}"
+    holders = count(len(item.sources), "peer") if item.sources else "no known peer"
+    return f"not on this machine, held by {holders}"
 
 
-def _rating(item: ItemDetail, every: bool) -> str:
+def _format_ratings(item: ItemDetail, show_all: bool) -> str:
     """Write the mean and each person's rating. A reply names the newest ratings alone."""
     if item.ratings.mean is None:
         return ""
-    by = [f"{name_of(one, own=one.own)} {one.value}" for one in item.ratings.by]
-    people = _some(by, every, of=item.ratings.count) if by else count(item.ratings.count, "rating")
+    ratings = [f"{name_of(rating, own=rating.own)} {rating.value}" for rating in item.ratings.by]
+    people = (
+        _join_names(ratings, show_all, total=item.ratings.count)
+        if ratings
+        else count(item.ratings.count, "rating")
+    )
     return f"{item.ratings.mean:.1f} of 5 ({people})"
 
 
-def _some(names: Sequence[str], every: bool, *, of: int = 0) -> str:
+def _join_names(names: Sequence[str], show_all: bool, *, total: int = 0) -> str:
     """Join the first names, and count the others."""
-    named = names if every else names[:_MAX_FIELD_ENTRIES]
-    more = max(of, len(names)) - len(named)
-    return ", ".join([*named, *([f"{more} more"] if more else [])])
+    listed = names if show_all else names[:_MAX_FIELD_ENTRIES]
+    hidden_count = max(total, len(names)) - len(listed)
+    return ", ".join([*listed, *([f"{hidden_count} more"] if hidden_count else [])])
 
 
-def _rows(name: str, rows: Sequence[str], every: bool, *, of: int = 0) -> Iterator[Field]:
+def _list_field(name: str, rows: Sequence[str], show_all: bool, *, total: int = 0) -> Iterator[Field]:
     """Yield a line for each item, cut to the terminal's width, and count the others."""
-    room = columns()
-    shown = [row if room is None else clip(row, room - _NAME_COLUMNS) for row in rows]
-    if not every:
-        shown = shown[:_MAX_FIELD_ENTRIES]
-    if more := max(of, len(rows)) - len(shown):
-        shown.append(f"{more} {'more' if shown else 'by strangers'}: --all")
-    for number, row in enumerate(shown):
+    width = terminal_width()
+    lines = [row if width is None else clip(row, width - _FIELD_NAME_WIDTH) for row in rows]
+    if not show_all:
+        lines = lines[:_MAX_FIELD_ENTRIES]
+    if hidden_count := max(total, len(rows)) - len(lines):
+        lines.append(f"{hidden_count} {'more' if lines else 'by strangers'}: --all")
+    for number, row in enumerate(lines):
         yield "" if number else name, row
 
 
-def _named(item: Reference | Cutting) -> str:
-    by = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
-    return f"{item_ref(item.id)}  {title_of(item.title)}{by}"
+def _format_reference(item: Reference | Cutting) -> str:
+    by_text = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
+    return f"{item_ref(item.id)}  {title_of(item.title)}{by_text}"
 
 
 def _thread_lines(
     comments: Sequence[Comment],
-    one: str,
+    noun: str,
     *,
-    every: bool,
+    show_all: bool,
     notes: Mapping[str, str],
     verdicts: Sequence[Verdict] = (),
-    decides: bool = False,
+    can_decide: bool = False,
 ) -> Iterator[str]:
-    """Lay out comments with author, age and reference, and replies below them; `one` is the word for them."""
+    """Lay out comments with author, age and reference, and replies below them; `noun` is the word for
+    them.
+    """
     ordered = list(in_threads(without_decisions(comments), verdicts))
     if not (comments := [comment for _, comment in ordered]):
         return
     yield ""
-    yield dim(f"── {count(len(comments), one)}")
-    shown = {one.id for one in comments} if every else unfolded(comments)
-    shown.update(verdict.answer for verdict in verdicts if verdict.answer)
+    yield dim(f"── {count(len(comments), noun)}")
+    visible_ids = {comment.id for comment in comments} if show_all else unfolded(comments)
+    visible_ids.update(verdict.answer for verdict in verdicts if verdict.answer)
     for depth, comment in ordered:
-        if comment.id in shown:
+        if comment.id in visible_ids:
             yield ""
             indent = min(depth, _MAX_REPLY_DEPTH) * _INDENT
             yield from _comment_lines(comment, indent, standing(comment, verdicts))
-            yield from _note_lines(comment.note, notes, indent, every=every)
+            yield from _note_lines(comment.note, notes, indent, show_all=show_all)
             yield from (" " * indent + dim(line) for line in conversation_lines(comment))
-            if decides and comment.suggestion is not None and comment.suggestion.state == "open":
+            if can_decide and comment.suggestion is not None and comment.suggestion.state == "open":
                 yield dim(f"to accept it: {typed('merge {}', item_ref(comment.id))}; or add --decline")
-    if folded := [comment for comment in comments if comment.id not in shown]:
+    if folded := [comment for comment in comments if comment.id not in visible_ids]:
         strangers = sum(map(is_by_stranger, folded))
-        some = f", {strangers}" if strangers < len(folded) else ""
-        by = f"{some} by strangers" if strangers else ""
+        count_text = f", {strangers}" if strangers < len(folded) else ""
+        strangers_text = f"{count_text} by strangers" if strangers else ""
         yield ""
-        yield dim(f"{count(len(folded), f'more {one}' if shown else one)}{by}: --all")
+        yield dim(f"{count(len(folded), f'more {noun}' if visible_ids else noun)}{strangers_text}: --all")
 
 
 def _note_lines(
-    note: AnswerNote | None, texts: Mapping[str, str], indent: int, *, every: bool
+    note: AnswerNote | None, texts: Mapping[str, str], indent: int, *, show_all: bool
 ) -> Iterator[str]:
     """Lay out an answer's note inside it, or say why it is missing."""
     if note is None:
         return
     margin = " " * indent
     if note.id is None:
-        yield from (margin + dim(line) for line in _wrapped(sanitized(note.notice)))
+        yield from (margin + dim(line) for line in _wrap_to_terminal(sanitized(note.notice)))
         return
     text = texts.get(note.id)
     lines = list(text_lines(text, markdown=True, indent=indent + _INDENT)) if text else [title_of(note.title)]
-    shown = lines if every else lines[:_MAX_NOTE_LINES]
-    yield from (f"{margin}{dim('│')} {line}".rstrip(" ") for line in shown)
-    if more := len(lines) - len(shown):
-        yield margin + dim(f"│ {count(more, 'more line')}")
+    visible_lines = lines if show_all else lines[:_MAX_NOTE_LINES]
+    yield from (f"{margin}{dim('│')} {line}".rstrip(" ") for line in visible_lines)
+    if hidden_count := len(lines) - len(visible_lines):
+        yield margin + dim(f"│ {count(hidden_count, 'more line')}")
 
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
-    name = through(comment.speaker, name_of(comment, own=comment.own))
-    way = f"through {sanitized(comment.through)}" if comment.through else distance_name(comment.distance)
-    near = comment.own or comment.distance == 1 or comment.in_circle
+    name = name_with_speaker(comment.speaker, name_of(comment, own=comment.own))
+    relation = (
+        f"through {sanitized(comment.through)}" if comment.through else distance_label(comment.distance)
+    )
+    is_near = comment.own or comment.distance == 1 or comment.in_circle
     facts = [
         "",
-        *([] if near else [way]),
+        *([] if is_near else [relation]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
         *filter(None, [sanitized(label)]),
         item_ref(comment.id),
     ]
-    about = " · ".join(facts)
-    room = columns()
-    if room is not None:
-        name = clip(name, max(room - indent - len(about), _INDENT))
-    yield f"{'':{indent}}{bold(name)}{dim(about)}"
+    facts_text = " · ".join(facts)
+    width = terminal_width()
+    if width is not None:
+        name = clip(name, max(width - indent - len(facts_text), _INDENT))
+    yield f"{'':{indent}}{bold(name)}{dim(facts_text)}"
     if (quote := comment.quote) is not None:
-        said = f"on “{quote.exact}”"
-        said += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(quote.state or "", "")
-        passage = sanitized(" ".join(said.split()), prose=True)
-        for line in wrap(passage, room - indent if room else display_width(passage)):
+        quote_text = f"on “{quote.exact}”"
+        quote_text += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(
+            quote.state or "", ""
+        )
+        passage = sanitized(" ".join(quote_text.split()), prose=True)
+        for line in wrap(passage, width - indent if width else display_width(passage)):
             yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion
     for line in (
         text_lines(comment.own_words, markdown=True, indent=indent)
         if change is None
-        else suggestion_lines(change, whole=change.state == "open")
+        else suggestion_lines(change, with_diff=change.state == "open")
     ):
         yield f"{'':{indent}}{line}".rstrip(" ")

@@ -10,10 +10,10 @@ from contextlib import contextmanager
 import click
 
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.items import age_of, ref_of, title_of, verdict_words, writers_of
-from pkn_cli.output.references import author_name, place_of_item
-from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
+from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
+from pkn_cli.output.references import author_name, relationship_labels
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, can_use_colour, clip, dim, prose_width, terminal_width
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 
@@ -22,67 +22,67 @@ _SEPARATOR = " · "
 
 
 @contextmanager
-def preview(hits: Sequence[Hit]) -> Iterator[None]:
+def preview_hits(hits: Sequence[Hit]) -> Iterator[None]:
     """Show the headlines of results on a terminal, and take them away at the end."""
-    shown: Sequence[Hit] = ()
-    if hits and columns() and os.environ.get("TERM") != "dumb":
+    visible_hits: Sequence[Hit] = ()
+    if hits and terminal_width() and os.environ.get("TERM") != "dumb":
         import shutil
 
         # The cursor cannot return to a line that has left the screen.
-        shown = hits[: max(0, shutil.get_terminal_size().lines - 2)]
-    for rank, hit in enumerate(shown, 1):
+        visible_hits = hits[: max(0, shutil.get_terminal_size().lines - 2)]
+    for rank, hit in enumerate(visible_hits, 1):
         _print_headline(rank, hit)
     yield
-    if shown:
-        click.echo(f"\x1b[{len(shown)}A\x1b[J", nl=False, color=True)  # ECMA-48 CUU and ED
+    if visible_hits:
+        click.echo(f"\x1b[{len(visible_hits)}A\x1b[J", nl=False, color=True)  # ECMA-48 CUU and ED
 
 
 def _print_headline(rank: int, hit: Hit) -> None:
     reference = ref_of(hit)
-    head = f"{rank:2}  {reference}  "
+    prefix = f"{rank:2}  {reference}  "
     title = title_of(f"{hit.title} › {hit.section}" if hit.section else hit.title)
-    room = columns()
-    if room is not None:
-        title = clip(title, room - len(head))
+    width = terminal_width()
+    if width is not None:
+        title = clip(title, width - len(prefix))
     click.echo(f"{rank:2}  {accent(reference)}  {bold(title)}")
 
 
 def print_hit(rank: int, hit: Hit) -> None:
     """Print rank, reference and title; author, distance, age and tags; the passage."""
     _print_headline(rank, hit)
-    for line in wrap(_SEPARATOR.join(_about(hit)), prose_columns() - len(_INDENT)):
+    for line in wrap(_SEPARATOR.join(_list_facts(hit)), prose_width() - len(_INDENT)):
         click.echo(f"{_INDENT}{dim(line)}")
     text, marks = (hit.passage, hit.marks) if hit.passage else (hit.excerpt, ())
-    for line in marked_lines(text or "", marks):
+    for line in highlight_passage(text or "", marks):
         click.echo(f"{_INDENT}{line}")
     for comment in hit.remarks[:1]:
         for line in _comment_lines(comment):
             click.echo(f"{_INDENT}{line}")
     if hit.variants:
-        click.echo(f"{_INDENT}{dim(_variants(hit.variants))}")
+        click.echo(f"{_INDENT}{dim(_describe_variants(hit.variants))}")
     if hit.explain is not None:
         factors = ", ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.explain.items())
         if hit.text_parts:
             parts = " + ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.text_parts.items())
             factors += f"; text is {parts}"
-        for line in wrap(f"score {hit.score:.3g}: {factors}", prose_columns() - len(_INDENT)):
+        for line in wrap(f"score {hit.score:.3g}: {factors}", prose_width() - len(_INDENT)):
             click.echo(f"{_INDENT}{dim(line)}")
 
 
 def _comment_lines(comment: FoundComment) -> list[str]:
     """Return the matching passage of a comment, after the name of its author."""
     own, claimed = comment.own, comment.author_claimed
-    who = f"└ {author_name(comment.author, comment.author_name, claimed=claimed, own=own)}: "
-    marks = [Mark(mark.start + len(who), mark.end + len(who)) for mark in comment.marks]
-    return marked_lines(who + comment.passage, marks)
+    prefix = f"└ {author_name(comment.author, comment.author_name, claimed=claimed, own=own)}: "
+    marks = [Mark(mark.start + len(prefix), mark.end + len(prefix)) for mark in comment.marks]
+    return highlight_passage(prefix + comment.passage, marks)
 
 
-def _about(hit: Hit) -> list[str]:
-    parts = [writers_of(hit), *place_of_item(hit)]
+def _list_facts(hit: Hit) -> list[str]:
+    parts = [writers_of(hit), *relationship_labels(hit)]
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age_of(hit))
-    parts.extend(map(verdict_words, hit.verdicts[:1]))
+    parts.extend(map(describe_verdict, hit.verdicts[:1]))
     if hit.by_meaning:
         parts.append("found by meaning")
     if not hit.confirmed:
@@ -99,34 +99,36 @@ def _about(hit: Hit) -> list[str]:
     return parts
 
 
-def _variants(variants: Sequence[Variant]) -> str:
+def _describe_variants(variants: Sequence[Variant]) -> str:
     """Count the variants of each likeness, and say how to see them."""
-    counts = Counter(sanitized(one.likeness) for one in variants)
+    counts = Counter(sanitized(variant.likeness) for variant in variants)
     names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
-    told = [f"{times} {names.get(name, (name, name + 's'))[times != 1]}" for name, times in counts.items()]
-    more = ", and more" if len(variants) == MAX_VARIANTS else ""
-    return f"also as {', '.join(told)}{more}; --all shows each"
+    parts = [
+        f"{number} {names.get(name, (name, name + 's'))[number != 1]}" for name, number in counts.items()
+    ]
+    more_text = ", and more" if len(variants) == MAX_VARIANTS else ""
+    return f"also as {', '.join(parts)}{more_text}; --all shows each"
 
 
-def marked_lines(passage: str, marks: Sequence[Mark]) -> list[str]:
+def highlight_passage(passage: str, marks: Sequence[Mark]) -> list[str]:
     """Wrap the passage, with its marks in bold on a terminal and between ** elsewhere.
 
     Making it harmless changes characters one for one, so the marks stay where they were.
     """
     text = sanitized(passage, prose=True)
-    on, off = (BOLD_ON, BOLD_OFF) if coloured() else ("**", "**")
-    pieces, at = [], 0
+    bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else ("**", "**")
+    pieces, position = [], 0
     for mark in sorted(marks, key=lambda mark: mark.start):
-        if at <= mark.start < mark.end <= len(text):
-            pieces += [text[at : mark.start], on, text[mark.start : mark.end], off]
-            at = mark.end
-    lines = wrap("".join([*pieces, text[at:]]), prose_columns() - len(_INDENT))
-    return [_emphasised(line.strip(" ")) for line in lines if line.strip(" ")]
+        if position <= mark.start < mark.end <= len(text):
+            pieces += [text[position : mark.start], bold_on, text[mark.start : mark.end], bold_off]
+            position = mark.end
+    lines = wrap("".join([*pieces, text[position:]]), prose_width() - len(_INDENT))
+    return [_apply_bold(line.strip(" ")) for line in lines if line.strip(" ")]
 
 
-def _emphasised(line: str) -> str:
+def _apply_bold(line: str) -> str:
     return line.replace(BOLD_ON, "\x1b[1m").replace(BOLD_OFF, "\x1b[0m")
 
 
-def corrected(word: Suggestion) -> str:
-    return f"no item has {sanitized(word.word)}; searched for {sanitized(word.instead)}"
+def describe_correction(correction: Suggestion) -> str:
+    return f"no item has {sanitized(correction.word)}; searched for {sanitized(correction.instead)}"

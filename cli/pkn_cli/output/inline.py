@@ -11,31 +11,31 @@ from markdown_it.rules_inline import StateInline
 from markdown_it.tree import SyntaxTreeNode
 from rich.text import Text
 
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import display_width
 
-QUIET = "dim"
+DIM_STYLE = "dim"
 _STYLES = {"strong": "bold", "em": "italic", "s": "strike", "code_inline": "cyan"}
 # A terminal without styles shows the marks instead.
-_MARKS = {"strong": "**", "em": "*", "s": "~~", "code_inline": "`"}
+_MARKDOWN_MARKERS = {"strong": "**", "em": "*", "s": "~~", "code_inline": "`"}
 # [[wiki links]] and #tags stay as they were typed.
-_REFERENCES = r"!?\[\[[^\[\]\n]+\]\]|(?<![\w#/&])#[^\W\d][\w/-]*"
+_WIKI_LINK_OR_TAG = r"!?\[\[[^\[\]\n]+\]\]|(?<![\w#/&])#[^\W\d][\w/-]*"
 _HTML_BREAK = re.compile(r"<br\s*/?>", re.IGNORECASE)
 _FORMULA = re.compile(r"\$\$[^$]+\$\$|\$(?!\s)[^$\n]*[^\s$\\]\$(?!\d)")
 # A line break by the author or by an editor that wraps. Foreign text cannot hold this character.
-_SOFT = "\x01"
+_SOFT_BREAK = "\x01"
 # Editors wrap at 50 columns or more; the lines of a poem or an address are shorter.
 _MIN_WRAP_COLUMN = 50
 
 
-def formula(state: StateInline, silent: bool) -> bool:
+def formula_rule(state: StateInline, silent: bool) -> bool:
     """Keep a formula in TeX as it is. A rule for markdown-it, whose other rules remove backslashes."""
-    found = _FORMULA.match(state.src, state.pos, state.posMax)
-    if found is None:
+    match = _FORMULA.match(state.src, state.pos, state.posMax)
+    if match is None:
         return False
     if not silent:
-        state.push("formula", "", 0).content = found[0]
-    state.pos = found.end()
+        state.push("formula", "", 0).content = match[0]
+    state.pos = match.end()
     return True
 
 
@@ -43,46 +43,46 @@ def inline_text(block: SyntaxTreeNode, *, styled: bool) -> Text:
     """Return the styled text of a paragraph, a heading or a cell. Its line breaks are to be kept."""
     text = Text()
     for line in block.children:
-        _add(text, line.children, "", styled)
-    kept = " " if _was_wrapped("".join(line.content for line in block.children).split("\n")) else "\n"
-    text.plain = text.plain.replace(_SOFT, kept)
+        _append_nodes(text, line.children, "", styled)
+    separator = " " if _was_wrapped("".join(line.content for line in block.children).split("\n")) else "\n"
+    text.plain = text.plain.replace(_SOFT_BREAK, separator)
     if styled:
-        text.highlight_regex(_REFERENCES, "cyan")
+        text.highlight_regex(_WIKI_LINK_OR_TAG, "cyan")
     return text
 
 
-def _add(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, styled: bool) -> None:
+def _append_nodes(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, styled: bool) -> None:
     for node in nodes:
         if node.type == "softbreak":
-            text.append(_SOFT)
+            text.append(_SOFT_BREAK)
         elif node.type == "hardbreak":
             text.append("\n")
         elif node.type == "link":
-            _add_link(text, node, style, styled)
+            _append_link(text, node, style, styled)
         elif node.type == "image":
-            address = _readable(str(node.attrs.get("src", "")))
-            text.append(f"[{sanitized(node.content) or 'picture'}: {address}]", f"{style} {QUIET}")
+            address = _readable_address(str(node.attrs.get("src", "")))
+            text.append(f"[{sanitized(node.content) or 'picture'}: {address}]", f"{style} {DIM_STYLE}")
         else:
-            mark = "" if styled else _MARKS.get(node.type, "")
-            inner = f"{style} {_STYLES.get(node.type, '')}"
+            mark = "" if styled else _MARKDOWN_MARKERS.get(node.type, "")
+            inner_style = f"{style} {_STYLES.get(node.type, '')}"
             text.append(mark)
             # Entities are decoded by now: &#8238; was harmless in the source.
             content = sanitized(node.content, lines=node.type == "formula", prose=True)
-            text.append(_HTML_BREAK.sub("\n", content) if node.type == "text" else content, inner)
-            _add(text, node.children, inner, styled)
+            text.append(_HTML_BREAK.sub("\n", content) if node.type == "text" else content, inner_style)
+            _append_nodes(text, node.children, inner_style, styled)
             text.append(mark)
 
 
-def _add_link(text: Text, node: SyntaxTreeNode, style: str, styled: bool) -> None:
+def _append_link(text: Text, node: SyntaxTreeNode, style: str, styled: bool) -> None:
     """Add the text and the address of a link, once where both are the same."""
-    begin = len(text)
-    _add(text, node.children, f"{style} underline", styled)
-    address = _readable(str(node.attrs.get("href", "")))
-    if node.markup != "autolink" and text.plain[begin:] != address:
-        text.append(f" ({address})", f"{style} {QUIET}")
+    start = len(text)
+    _append_nodes(text, node.children, f"{style} underline", styled)
+    address = _readable_address(str(node.attrs.get("href", "")))
+    if node.markup != "autolink" and text.plain[start:] != address:
+        text.append(f" ({address})", f"{style} {DIM_STYLE}")
 
 
-def _readable(address: str) -> str:
+def _readable_address(address: str) -> str:
     """Return a URL as it is, and the path of a file without percent-encoding."""
     return sanitized(address if ":" in address else unquote(address))
 
@@ -91,5 +91,5 @@ def _was_wrapped(lines: Sequence[str]) -> bool:
     """Tell whether an editor wrapped these lines: no line has room for the first word of the next."""
     widest = max(map(display_width, lines))
     return widest >= _MIN_WRAP_COLUMN and all(
-        display_width(f"{line} {following.partition(' ')[0]}") > widest for line, following in pairwise(lines)
+        display_width(f"{line} {next_line.partition(' ')[0]}") > widest for line, next_line in pairwise(lines)
     )

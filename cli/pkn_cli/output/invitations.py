@@ -5,58 +5,71 @@ from __future__ import annotations
 import sys
 
 from pkn_cli.context import App
-from pkn_cli.output.advised import shell_command, typed
-from pkn_cli.output.amounts import ago, moment
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import ago, format_time
+from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.qr import qr_code
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import Invitation, InvitationState
 
-_OTHER_LINES = 5
+_RESERVED_LINES = 5
 """The text of the invitation, the notes and the prompt."""
 
 
-def _command_that_makes(invitation: Invitation) -> str:
+def _invite_command(invitation: Invitation) -> str:
     if invitation.circle is None:
         return typed("device invite" if invitation.kind == "device" else "invite")
     return typed("invite --team {} --reader" if invitation.reader else "invite --team {}", invitation.circle)
 
 
-def print_invitation(app: App, one: Invitation, *, message: str | None = None) -> None:
+def print_invitation(app: App, invitation: Invitation, *, message: str | None = None) -> None:
     """Print an invitation, or a message with it. Its QR code appears on a terminal that has room for it."""
-    if one.state is not InvitationState.OPEN:
-        app.say(sanitized(one.invitation))
-        was = "expired" if one.state is InvitationState.EXPIRED else "was used"
+    if invitation.state is not InvitationState.OPEN:
+        app.say(sanitized(invitation.invitation))
+        verb = "expired" if invitation.state is InvitationState.EXPIRED else "was used"
         event = (
             "was ended by a removal, departure or restore"
-            if one.suspended
-            else f"{was} {ago(one.used or one.expires)}"
+            if invitation.suspended
+            else f"{verb} {ago(invitation.used or invitation.expires)}"
         )
-        app.note(f"it {event}; to make another one: {_command_that_makes(one)}")
+        app.note(f"it {event}; to make another one: {_invite_command(invitation)}")
         return
-    code = [] if message else qr_code(one.invitation, beside=_OTHER_LINES)
-    for line in code:
+    qr_lines = [] if message else qr_code(invitation.invitation, reserved_lines=_RESERVED_LINES)
+    for line in qr_lines:
         app.say(line)
-    app.say(sanitized(message or one.invitation, lines=True).rstrip())
-    if one.kind == "device":
-        joining = shell_command("pkn up --join TEXT")
-        app.note(f"on your new machine type: {joining}; it works once, until {moment(one.expires)}")
-        app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
-    elif one.circle is not None:
-        joining = shell_command("pkn join LINK --mailbox PLACE" if one.mailbox else "pkn join LINK")
-        app.note(f"each person types: {joining}; it works many times, until {moment(one.expires)}")
-        if one.reader:
-            app.note("they join as readers, who comment and suggest but cannot edit")
-        ending = typed("invite remove {}", one.number)
-        app.note(f"anybody who has it can read all of {sanitized(one.circle)}; to end it: {ending}")
-    else:
-        joining = shell_command("pkn join TEXT")
-        app.note(f"send it to one person, who types: {joining}; it works once, until {moment(one.expires)}")
-    if one.open_port:
-        app.note(one.open_port)
-    if one.local and not one.mailbox:
-        app.note("only people on this machine can use it: your daemon listens on no other address")
-    if not (code or message) and is_terminal(sys.stdout):
+    app.say(sanitized(message or invitation.invitation, lines=True).rstrip())
+    if invitation.kind == "device":
+        join_command = shell_command("pkn up --join TEXT")
         app.note(
-            f"the window is too small for the QR code; enlarge it: {typed('invite show {}', one.number)}"
+            f"on your new machine type: {join_command}; it works once, until "
+            f"{format_time(invitation.expires)}"
+        )
+        app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
+    elif invitation.circle is not None:
+        join_command = shell_command(
+            "pkn join LINK --mailbox PLACE" if invitation.mailbox else "pkn join LINK"
+        )
+        app.note(
+            f"each person types: {join_command}; it works many times, until {format_time(invitation.expires)}"
+        )
+        if invitation.reader:
+            app.note("they join as readers, who comment and suggest but cannot edit")
+        remove_command = typed("invite remove {}", invitation.number)
+        app.note(
+            f"anybody who has it can read all of {sanitized(invitation.circle)}; to end it: {remove_command}"
+        )
+    else:
+        join_command = shell_command("pkn join TEXT")
+        app.note(
+            f"send it to one person, who types: {join_command}; it works once, until "
+            f"{format_time(invitation.expires)}"
+        )
+    if invitation.open_port:
+        app.note(invitation.open_port)
+    if invitation.local and not invitation.mailbox:
+        app.note("only people on this machine can use it: your daemon listens on no other address")
+    if not (qr_lines or message) and is_terminal(sys.stdout):
+        app.note(
+            "the window is too small for the QR code; enlarge it: "
+            f"{typed('invite show {}', invitation.number)}"
         )

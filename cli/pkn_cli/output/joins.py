@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.leads import note_leads
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import moment
+from pkn_cli.leads import show_leads_notice
+from pkn_cli.output.amounts import format_time
+from pkn_cli.output.command_hints import typed
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JOINS, JoinState
@@ -24,20 +24,20 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
     for join in joins:
         is_team = join.kind == "circle"
         if is_team and join.ended:
-            forgetting = typed("join --give-up {}", join.number)
-            app.note(f"your request to join a team has ended: {join.ended}; {forgetting} forgets it")
+            give_up_command = typed("join --give-up {}", join.number)
+            app.note(f"your request to join a team has ended: {join.ended}; {give_up_command} forgets it")
         elif join.knocking and join.late:
             app.note(f"your request to join a team waits in the mailbox. {GUEST_IS_LATE}")
         elif join.state is JoinState.TRYING and (is_team or not teams_only):
-            awaited = "in the mailbox for an admin" if join.knocking else "for a connection"
+            wait_text = "in the mailbox for an admin" if join.knocking else "for a connection"
             app.note(
-                f"your request to join a {'team' if is_team else 'friend'} waits {awaited} "
-                f"until {moment(join.expires)}; {typed('join')} shows it"
+                f"your request to join a {'team' if is_team else 'friend'} waits {wait_text} "
+                f"until {format_time(join.expires)}; {typed('join')} shows it"
             )
 
 
-def note_searches(app: App, team: Circle) -> None:
+def note_team_searches(app: App, team: Circle) -> None:
     if team.searches and team.team is None:
         app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
         app.note(f"to keep them from it: {typed('team searches {} off', team.name)}")
-        note_leads(app)
+        show_leads_notice(app)

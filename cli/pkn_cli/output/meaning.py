@@ -8,10 +8,10 @@ from contextlib import suppress
 
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF, OFFER_MODEL, MeaningState, ModelOfferRequest
 from pkn_protocol.control.status import STATUS
@@ -19,14 +19,14 @@ from pkn_protocol.control.status import STATUS
 _POLL_SECONDS = 0.2
 
 
-def offer() -> str:
+def meaning_search_hint() -> str:
     return (
         f"to find texts that use other words: {typed('config set meaning english')} "
         f"(downloads {size(MODEL_BYTES['english'])}; multilingual: {size(MODEL_BYTES['multilingual'])})"
     )
 
 
-def offer_for_question(app: App, question: str) -> None:
+def offer_model_for_question(app: App, question: str) -> None:
     """Offer the English model, if this home was never offered it. A script does not use up the offer."""
     if app.json or not is_terminal(sys.stderr):
         return
@@ -39,13 +39,13 @@ def offer_for_question(app: App, question: str) -> None:
             )
 
 
-def state_line(state: MeaningState | None) -> str:
+def meaning_state_line(state: MeaningState | None) -> str:
     if state is None or state.model == OFF:
         return ""
-    return f"{sanitized(state.model)}, {_doing(state)}"
+    return f"{sanitized(state.model)}, {_describe_activity(state)}"
 
 
-def _doing(state: MeaningState) -> str:
+def _describe_activity(state: MeaningState) -> str:
     if state.ready:
         return f"{state.done:,} of {count(state.total, 'item')} read"
     if state.downloaded:
@@ -55,17 +55,17 @@ def _doing(state: MeaningState) -> str:
 
 def wait_for_model(app: App) -> None:
     """Show the download, until the model works or has failed. The daemon goes on after an interrupt."""
-    with StatusLine("loading the model") as line:
+    with StatusLine("loading the model") as status_line:
         while (state := app.client.call(STATUS).meaning) and state.model != OFF:
             if state.ready or state.problem:
                 break
             total = MODEL_BYTES.get(state.model, 0) if state.downloaded else 0
-            line.amount(state.downloaded or 0, total, _doing(state))
+            status_line.show_amount(state.downloaded or 0, total, _describe_activity(state))
             time.sleep(_POLL_SECONDS)
         else:
             return
     if state.problem:
         app.note(f"{sanitized(state.problem)}; search by words goes on, and the same command tries again")
     elif state.done < state.total:
-        left = count(state.total - state.done, "item")
-        app.note(f"reading {left} in the background; {typed('status')} shows the progress")
+        remaining = count(state.total - state.done, "item")
+        app.note(f"reading {remaining} in the background; {typed('status')} shows the progress")

@@ -4,35 +4,35 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.output.advised import typed
-from pkn_cli.output.amounts import age
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.amounts import format_age
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
-from pkn_cli.output.references import author_name, chosen_readers, place_of_item
-from pkn_cli.output.referrals import passing_lines, through
-from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
+from pkn_cli.output.references import audience_label, author_name, relationship_labels
+from pkn_cli.output.referrals import name_with_speaker, passing_lines
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 
 _MIN_TITLE_WIDTH = 16
-_COMMENTED_TITLE, _COMMENT = 40, 120
-_FEED_TITLE = 40
-_ONE = {
+_COMMENTED_TITLE_WIDTH, _COMMENT_WIDTH = 40, 120
+_FEED_TITLE_WIDTH = 40
+_SINGULAR_ACTIONS = {
     NewsReason.VERSION: "wrote a new version of",
     NewsReason.COMMENT: "commented on",
     NewsReason.CUTTING: "made a cutting:",
     NewsReason.QUESTION: "asks",
     NewsReason.PUBLISHED: "published",
 }
-_MANY = {
+_PLURAL_ACTIONS = {
     NewsReason.VERSION: "wrote new versions of {count:,} items,",
     NewsReason.COMMENT: "wrote {count:,} comments,",
     NewsReason.CUTTING: "made {count:,} cuttings,",
     NewsReason.QUESTION: "asks {count:,} questions,",
     NewsReason.PUBLISHED: "published {count:,} items,",
 }
-_MANY_REMARKS = {"rating": "{count:,} people rated", "share": "shared {count:,} items,"}
+_PLURAL_REMARK_ACTIONS = {"rating": "{count:,} people rated", "share": "shared {count:,} items,"}
 
 
 def print_news(line: NewsLine, number: str = "") -> None:
@@ -41,82 +41,85 @@ def print_news(line: NewsLine, number: str = "") -> None:
     `number` begins the line, and ends with spaces.
     """
     title = title_of(line.item.title)
-    said = line.mention_line or line.plain_quote or line.quote
+    quote = line.mention_line or line.plain_quote or line.quote
     # Beside the title, a terminal has room for a few words only.
-    is_below = bool(line.mention_line) and columns() is not None
-    if said and not is_below and not _is_rated(line):
-        title = f"{clip(title, _COMMENTED_TITLE)}: {clip(title_of(said), _COMMENT)}"
-    _print(
+    is_quote_below = bool(line.mention_line) and terminal_width() is not None
+    if quote and not is_quote_below and not _is_rating_summary(line):
+        title = f"{clip(title, _COMMENTED_TITLE_WIDTH)}: {clip(title_of(quote), _COMMENT_WIDTH)}"
+    _print_line(
         line.item,
         title,
-        _told(line),
-        "" if line.count == 1 or _is_rated(line) or line.event else "newest: ",
-        _about(line),
+        _describe_action(line),
+        "" if line.count == 1 or _is_rating_summary(line) or line.event else "newest: ",
+        _list_facts(line),
         number,
     )
-    if is_below:
-        click.echo(f"{' ' * len(number)}  {sanitized(said, prose=True)}")
+    if is_quote_below:
+        click.echo(f"{' ' * len(number)}  {sanitized(quote, prose=True)}")
     for hint in passing_lines(line.passing, ref_of(line.item)):
         click.echo(dim(f"{' ' * len(number)}  {hint}"))
-    if line.event and (more := line.event_words[1]):
-        click.echo(dim(f"{' ' * len(number)}  {more}"))
+    if line.event and (detail := line.event_words[1]):
+        click.echo(dim(f"{' ' * len(number)}  {detail}"))
 
 
 def print_match(item: ItemSummary, *, confirmed: bool) -> None:
     """Print reference, author, title, kind and age."""
-    about = [item.kind, age(item.time), *([] if confirmed else ["phrase not confirmed"])]
+    details = [item.kind, format_age(item.time), *([] if confirmed else ["phrase not confirmed"])]
     verb = "published" if item.id == item.item else "changed"
-    _print(item, title_of(item.title), f"{author_of(item)} {verb}", "", about)
+    _print_line(item, title_of(item.title), f"{author_of(item)} {verb}", "", details)
 
 
-def _told(line: NewsLine) -> str:
+def _describe_action(line: NewsLine) -> str:
     if line.feed is not None:
-        feed = sanitized(clip(line.feed, _FEED_TITLE))
+        feed = sanitized(clip(line.feed, _FEED_TITLE_WIDTH))
         return f"{feed}:" if line.count == 1 else f"{feed}: {line.count:,} entries,"
-    who, count = _who(line), line.count
+    actor, count = _actor_name(line), line.count
     if line.reason is NewsReason.QUESTION and line.item.speaker and count == 1:
         return f"{sanitized(line.item.speaker)} asks, through {signer_of(line.item)}:"
     if line.event:
-        return f"{who} {line.event_words[0]}"
-    for_what = sanitized(", ".join(line.watches))
+        return f"{actor} {line.event_words[0]}"
+    watch_names = sanitized(", ".join(line.watches))
     if line.reason is NewsReason.MATCH:
         if count > 1:
-            return f"{for_what}: {count:,} matches,"
-        return f"{for_what}: {who} {'changed' if line.changed else 'published'}"
+            return f"{watch_names}: {count:,} matches,"
+        return f"{watch_names}: {actor} {'changed' if line.changed else 'published'}"
     if line.mention:
-        return f"{who} mentioned you " + ("in" if count == 1 else f"{count:,} times,")
+        return f"{actor} mentioned you " + ("in" if count == 1 else f"{count:,} times,")
     if line.new_folder and count == 1:
-        return f"{who} made the folder"
+        return f"{actor} made the folder"
     if line.watched and count > 1 and not line.remark:
-        return f"{who} wrote or changed {count:,} items,"
+        return f"{actor} wrote or changed {count:,} items,"
     if line.reason is NewsReason.PUBLISHED and line.changed:
-        return f"{who} changed" + ("" if count == 1 else f" {count:,} items,")
+        return f"{actor} changed" + ("" if count == 1 else f" {count:,} items,")
     if count > 1:
-        told = _MANY_REMARKS.get(line.remark, _MANY[line.reason]).format(count=count)
-        return told if _is_rated(line) else f"{who} {told}"
-    return f"{who} {REMARK_ACTS.get(line.remark, _ONE[line.reason])}"
+        action = _PLURAL_REMARK_ACTIONS.get(line.remark, _PLURAL_ACTIONS[line.reason]).format(count=count)
+        return action if _is_rating_summary(line) else f"{actor} {action}"
+    return f"{actor} {REMARK_ACTS.get(line.remark, _SINGULAR_ACTIONS[line.reason])}"
 
 
-def _is_rated(line: NewsLine) -> bool:
+def _is_rating_summary(line: NewsLine) -> bool:
     """Tell whether the line counts several people's ratings of one item."""
     return line.remark == "rating" and line.count > 1
 
 
-def _who(line: NewsLine) -> str:
-    said = line.by or line.comment or line.shared
-    if said is None:
+def _actor_name(line: NewsLine) -> str:
+    source = line.by or line.comment or line.shared
+    if source is None:
         speaker, name = line.item.speaker, signer_of(line.item)
     else:
         speaker = line.comment.speaker if line.comment and not line.by else None
-        name = author_name(said.author, said.author_name, claimed=said.author_claimed, own=said.own)
+        name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
     if speaker and line.count == 1:
-        return f"{through(speaker, name)},"
-    return sanitized(line.item.feed) if line.item.feed and said is None else name
+        return f"{name_with_speaker(speaker, name)},"
+    return sanitized(line.item.feed) if line.item.feed and source is None else name
 
 
-def _about(line: NewsLine) -> list[str]:
-    said = line.comment or line.shared
-    facts = [line.item.kind, age(line.event_time or (line.item.time if said is None else said.time))]
+def _list_facts(line: NewsLine) -> list[str]:
+    remark = line.comment or line.shared
+    facts = [
+        line.item.kind,
+        format_age(line.event_time or (line.item.time if remark is None else remark.time)),
+    ]
     if line.event and line.count > 1:
         facts.insert(0, f"and {line.count - 1:,} more")
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
@@ -129,18 +132,20 @@ def _about(line: NewsLine) -> list[str]:
         facts.append(f"matches {', '.join(line.watches)}")
     if line.reason is NewsReason.VERSION and line.heads > 1:
         facts.append(f"{line.heads} current versions")
-    if said is None and line.item.trust is Trust.NONE:
-        facts += place_of_item(line.item)
-    elif readers := chosen_readers(line.item.audience):
+    if remark is None and line.item.trust is Trust.NONE:
+        facts += relationship_labels(line.item)
+    elif readers := audience_label(line.item.audience):
         facts.append(readers)
     return facts
 
 
-def _print(item: ItemSummary, title: str, told: str, before: str, about: list[str], number: str = "") -> None:
+def _print_line(
+    item: ItemSummary, title: str, action: str, title_prefix: str, details: list[str], number: str = ""
+) -> None:
     reference = ref_of(item)
-    facts = f"({sanitized(', '.join(about))})"
-    room = columns()
-    if room is not None:
-        others = display_width(f"{number}{reference}  {told} {before}  {facts}")
-        title = clip(title, max(room - others, _MIN_TITLE_WIDTH))
-    click.echo(f"{dim(number)}{accent(reference)}  {told} {before}{bold(title)}  {dim(facts)}")
+    facts = f"({sanitized(', '.join(details))})"
+    width = terminal_width()
+    if width is not None:
+        used_width = display_width(f"{number}{reference}  {action} {title_prefix}  {facts}")
+        title = clip(title, max(width - used_width, _MIN_TITLE_WIDTH))
+    click.echo(f"{dim(number)}{accent(reference)}  {action} {title_prefix}{bold(title)}  {dim(facts)}")

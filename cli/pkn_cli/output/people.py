@@ -4,31 +4,35 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import ago, count
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.references import claimed_name, distance_name, key_ref, person_name
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
 
-def print_person(person: Person, *, key: bool = True) -> None:
-    """Print everything known about a person, the fingerprint to compare included; `key` adds the id."""
+def print_person(person: Person, *, show_key: bool = True) -> None:
+    """Print everything known about a person, the fingerprint to compare included; `show_key` adds the id."""
     print_fields(
         [
             ("you call them", sanitized(person.petname or "")),
-            ("they say", _claim(person)),
+            ("they say", _self_given_name(person)),
             ("name", sanitized(person.name or "") if person.trust is Trust.SELF else ""),
-            ("id", sanitized(person.id) if key else ""),
+            ("id", sanitized(person.id) if show_key else ""),
             ("fingerprint", sanitized(person.fingerprint)),
             ("trust", trust_line(person)),
-            ("here", f"{count(person.items, 'item')}, {count(person.devices, 'device')}, {seen(person)}"),
+            (
+                "here",
+                f"{count(person.items, 'item')}, {count(person.devices, 'device')}, "
+                f"{describe_last_seen(person)}",
+            ),
         ]
     )
 
 
-def _claim(person: Person) -> str:
+def _self_given_name(person: Person) -> str:
     """Return the name that a person gave themselves, where the petname is another."""
     if person.trust is Trust.SELF or (person.petname and person.name in (None, "", person.petname)):
         return ""
@@ -37,7 +41,7 @@ def _claim(person: Person) -> str:
 
 def trust_line(person: Person) -> str:
     """Write trust, distance and vouchers."""
-    parts = [standing(person)]
+    parts = [relationship_label(person)]
     if person.doubted:
         parts.append("summaries found false")
     if person.vouched:
@@ -47,33 +51,35 @@ def trust_line(person: Person) -> str:
     return ", ".join(parts)
 
 
-def standing(person: Person | Peer | Expert) -> str:
+def relationship_label(person: Person | Peer | Expert) -> str:
     """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero` or `stranger`."""
     if person.trust is Trust.TRUSTED:
         return "trusted"
-    is_far = person.trust is Trust.NONE and not (person.circles or person.distance)
-    if is_far and person.former_circles:
+    is_unrelated = person.trust is Trust.NONE and not (person.circles or person.distance)
+    if is_unrelated and person.former_circles:
         return f"formerly in {sanitized(', '.join(person.former_circles))}"
-    if is_far and person.met_in:
+    if is_unrelated and person.met_in:
         return "former colleague"
-    return distance_name(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
+    return distance_label(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
 
 
 def advice_on_strangers(peers: Sequence[Peer]) -> str:
     """Name trust as the next step if strangers are online; otherwise return an empty text."""
-    online = [peer for peer in peers if peer.state is PeerState.ONLINE and standing(peer) == "stranger"]
+    online = [
+        peer for peer in peers if peer.state is PeerState.ONLINE and relationship_label(peer) == "stranger"
+    ]
     strangers = {peer.author: peer for peer in online if peer.author}
     if not strangers:
         return ""
-    why = "to search each other's notes, trust each other"
+    advice = "to search each other's notes, trust each other"
     if len(strangers) > 1:
-        return f"{len(strangers)} strangers are online; {why}: {typed('trust PERSON')}"
+        return f"{len(strangers)} strangers are online; {advice}: {typed('trust PERSON')}"
     [(key, peer)] = strangers.items()
     name = person_name(peer.petname, peer.name) or key_ref(key)
-    return f"{name} is online, but a stranger; {why}: {typed('trust {}', key_ref(key))}"
+    return f"{name} is online, but a stranger; {advice}: {typed('trust {}', key_ref(key))}"
 
 
-def seen(person: Person) -> str:
+def describe_last_seen(person: Person) -> str:
     if person.online:
         return "online"
     return "never seen" if person.last_seen is None else f"seen {ago(person.last_seen)}"

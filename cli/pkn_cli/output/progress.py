@@ -9,14 +9,14 @@ from types import TracebackType
 from typing import Self
 
 from pkn_cli.output.amounts import size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import clip, is_terminal
 from pkn_system import system
 
-_PATIENCE_SECONDS = 0.5
+_FIRST_DRAW_DELAY_SECONDS = 0.5
 _REDRAW_SECONDS = 0.1
 _BAR_CELLS = 24
-_CLEAR = "\r\x1b[K"  # ECMA-48 EL: from here to the line's end
+_CLEAR_LINE = "\r\x1b[K"  # ECMA-48 EL: from here to the line's end
 
 
 class StatusLine:
@@ -28,9 +28,9 @@ class StatusLine:
     def __init__(self, text: str, *, enabled: bool = True) -> None:
         self._text = text
         self._enabled = enabled and is_terminal(sys.stderr)
-        self._over = threading.Event()
+        self._closed = threading.Event()
         self._thread: threading.Thread | None = None
-        self._keep = False
+        self._keep_visible = False
 
     def __enter__(self) -> Self:
         if self._enabled:
@@ -43,55 +43,55 @@ class StatusLine:
     ) -> None:
         if kind is KeyboardInterrupt:
             # The last progress stays readable before the terminal's ^C.
-            self._keep = True
+            self._keep_visible = True
         self.close()
 
     def update(self, text: str) -> None:
         self._text = text
 
-    def step(self, done: int, total: int | None, what: str = "") -> None:
+    def show_count(self, done: int, total: int | None, label: str = "") -> None:
         """Show the progress of counted work, as a bar when the total is known."""
-        head = f"{done}" if not total else f"{_bar(done, total)} {done}/{total}"
-        self.update(f"{head}  {what}")
+        head = f"{done}" if not total else f"{_progress_bar(done, total)} {done}/{total}"
+        self.update(f"{head}  {label}")
 
-    def amount(self, done: int, total: int, text: str) -> None:
+    def show_amount(self, done: int, total: int, text: str) -> None:
         """Show the progress of sized work; `text` puts it in words."""
-        self.update(f"{_bar(done, total)} {text}" if total else text)
+        self.update(f"{_progress_bar(done, total)} {text}" if total else text)
 
-    def watched(self, pieces: Iterable[bytes], total: int) -> Iterator[bytes]:
+    def track_transfer(self, pieces: Iterable[bytes], total: int) -> Iterator[bytes]:
         """Pass on the pieces of a content, and show how much of it is done."""
         done = 0
         for piece in pieces:
             done += len(piece)
-            self.amount(done, total, f"{size(done)} of {size(total)}")
+            self.show_amount(done, total, f"{size(done)} of {size(total)}")
             yield piece
 
     def close(self) -> None:
         """Clear the line. A second call does nothing."""
-        self._over.set()
+        self._closed.set()
         if self._thread is not None:
             self._thread.join()
             self._thread = None
 
     def _draw(self) -> None:
         system.ignore_interrupts()
-        drawn = None
-        wait = _PATIENCE_SECONDS
-        while not self._over.wait(wait):
-            wait = _REDRAW_SECONDS
-            if self._text != drawn:
-                drawn = self._text
-                _write(_CLEAR + clip(sanitized(drawn), _columns() - 1))
-        if drawn is not None and not self._keep:
-            _write(_CLEAR)
+        drawn_text = None
+        delay = _FIRST_DRAW_DELAY_SECONDS
+        while not self._closed.wait(delay):
+            delay = _REDRAW_SECONDS
+            if self._text != drawn_text:
+                drawn_text = self._text
+                _write(_CLEAR_LINE + clip(sanitized(drawn_text), _stderr_width() - 1))
+        if drawn_text is not None and not self._keep_visible:
+            _write(_CLEAR_LINE)
 
 
-def _bar(done: int, total: int) -> str:
-    full = min(done * _BAR_CELLS // total, _BAR_CELLS)
-    return f"[{'#' * full}{' ' * (_BAR_CELLS - full)}]"
+def _progress_bar(done: int, total: int) -> str:
+    filled = min(done * _BAR_CELLS // total, _BAR_CELLS)
+    return f"[{'#' * filled}{' ' * (_BAR_CELLS - filled)}]"
 
 
-def _columns() -> int:
+def _stderr_width() -> int:
     import os
 
     try:

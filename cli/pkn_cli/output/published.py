@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.deliveries import note_written
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.deliveries import note_delivery_state
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.terminal import accent, bold, clip, columns, display_width
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, clip, display_width, terminal_width
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.remarks import Remark
 
@@ -22,46 +22,50 @@ def print_published(app: App, item: Published) -> None:
     """Print reference and title, kind and size, and who may read it."""
     if item.kind == "comment" and not item.size:
         outcome = "suggested change, public" if item.audience == "public" else "change sent to the author"
-        _print(app, item, item_ref(item.id), [outcome])
+        _print_outcome(app, item, item_ref(item.id), [outcome])
         return
-    parts = [sanitized(item.kind), *([size(item.size)] if item.size else []), _readers(item)]
+    parts = [sanitized(item.kind), *([size(item.size)] if item.size else []), _describe_readers(item)]
     # The item's own reference: that of a version changes with each edit.
-    _print(app, item, item_ref(item.item), parts)
+    _print_outcome(app, item, item_ref(item.item), parts)
     if (
         item.item not in (None, "", item.id)
         and item.audience != "private"
         and item.kind != "comment"
         and not item.unchanged
     ):
-        drop = typed("history {} --drop-old", item_ref(item.item or item.id))
-        app.note(f"its old versions stay readable; to drop them: {drop}")
+        drop_command = typed("history {} --drop-old", item_ref(item.item or item.id))
+        app.note(f"its old versions stay readable; to drop them: {drop_command}")
 
 
-def print_remark(app: App, remark: Remark, what: str) -> None:
+def print_remark(app: App, remark: Remark, outcome: str) -> None:
     """Print what was said about which item, and who may read it."""
     # Comments and shares have references of their own.
-    own = remark.kind in ("comment", "share", "bookmark", "question")
-    _print(app, remark, item_ref(remark.id if own else remark.item), [what, _readers(remark)])
+    has_own_ref = remark.kind in ("comment", "share", "bookmark", "question")
+    _print_outcome(
+        app, remark, item_ref(remark.id if has_own_ref else remark.item), [outcome, _describe_readers(remark)]
+    )
 
 
-def _print(app: App, written: Published | Remark, reference: str, parts: list[str]) -> None:
-    facts = ", ".join([*parts, "unchanged"] if written.unchanged else parts)
-    room = columns()
-    most = _TITLE_COLUMNS
-    if room is not None:
-        most = max(min(most, room - display_width(f"{reference}    ({facts})")), _MIN_TITLE_WIDTH)
-    app.say(f"{accent(reference)}  {bold(clip(title_of(written.title), most))}  ({facts})")
-    for warning in written.warnings:
+def _print_outcome(app: App, published: Published | Remark, reference: str, parts: list[str]) -> None:
+    facts = ", ".join([*parts, "unchanged"] if published.unchanged else parts)
+    width = terminal_width()
+    title_width = _TITLE_COLUMNS
+    if width is not None:
+        title_width = max(
+            min(title_width, width - display_width(f"{reference}    ({facts})")), _MIN_TITLE_WIDTH
+        )
+    app.say(f"{accent(reference)}  {bold(clip(title_of(published.title), title_width))}  ({facts})")
+    for warning in published.warnings:
         app.note(f"pkn: {warning}")
-    note_written(app, written.undelivered)
-    if written.audience == "trusted" and written.readers == 0:
+    note_delivery_state(app, published.undelivered)
+    if published.audience == "trusted" and published.readers == 0:
         app.note(
             "you trust nobody yet; each person whom you trust or invite later can read it; "
-            f"to keep it to yourself: {typed('move {} --to private', item_ref(written.item))}"
+            f"to keep it to yourself: {typed('move {} --to private', item_ref(published.item))}"
         )
 
 
-def _readers(item: Published | Remark) -> str:
+def _describe_readers(item: Published | Remark) -> str:
     if item.audience == "public":
         return "public"
     if isinstance(item, Remark) and item.audience.startswith("did:key:"):

@@ -6,41 +6,45 @@ import os
 import shutil
 import sys
 
-from pkn_cli.output.terminal import coloured, is_terminal
+from pkn_cli.output.terminal import can_use_colour, is_terminal
 
 _MARGIN = 2
 """Light modules around the code. The standard asks for 4, and phones are content with 2."""
-_BLACK_ON_WHITE, _USUAL = "\x1b[38;5;16;48;5;231m", "\x1b[0m"
-_HALVES = " ▄▀█"
+_BLACK_ON_WHITE, _RESET_COLOURS = "\x1b[38;5;16;48;5;231m", "\x1b[0m"
+_HALF_BLOCKS = " ▄▀█"
 
 
-def qr_code(text: str, *, beside: int) -> list[str]:
-    """Draw the QR code of a text as lines; none if the terminal has no room for it and `beside` more lines.
+def qr_code(text: str, *, reserved_lines: int) -> list[str]:
+    """Draw the QR code of a text as lines; none if the terminal has no room for it and `reserved_lines` more
+    lines.
 
     The colours are fixed, so that a phone can read the code on a dark and on a light terminal. Without
     colours it is drawn for a dark one.
     """
-    if not is_terminal(sys.stdout) or os.environ.get("TERM") == "dumb" or not _has_blocks():
+    if not is_terminal(sys.stdout) or os.environ.get("TERM") == "dumb" or not _can_print_blocks():
         return []
     import segno
 
     code = segno.make(text, error="l", boost_error=False, micro=False)
     rows = [[bool(module) for module in row] for row in code.matrix_iter(border=_MARGIN)]
     rows += [[False] * len(rows[0])] * (len(rows) % 2)
-    room = shutil.get_terminal_size()
-    if room.columns < len(rows[0]) or room.lines < len(rows) // 2 + beside:
+    terminal_size = shutil.get_terminal_size()
+    if terminal_size.columns < len(rows[0]) or terminal_size.lines < len(rows) // 2 + reserved_lines:
         return []
-    fixed = coloured()
+    use_colour = can_use_colour()
     lines = [
-        "".join(_HALVES[2 * (upper == fixed) + (lower == fixed)] for upper, lower in zip(*pair, strict=True))
+        "".join(
+            _HALF_BLOCKS[2 * (upper == use_colour) + (lower == use_colour)]
+            for upper, lower in zip(*pair, strict=True)
+        )
         for pair in zip(rows[::2], rows[1::2], strict=True)
     ]
-    return [f"{_BLACK_ON_WHITE}{line}{_USUAL}" for line in lines] if fixed else lines
+    return [f"{_BLACK_ON_WHITE}{line}{_RESET_COLOURS}" for line in lines] if use_colour else lines
 
 
-def _has_blocks() -> bool:
+def _can_print_blocks() -> bool:
     try:
-        _HALVES.encode(sys.stdout.encoding or "ascii")
+        _HALF_BLOCKS.encode(sys.stdout.encoding or "ascii")
     except (LookupError, UnicodeEncodeError):
         return False
     return True

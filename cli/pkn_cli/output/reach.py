@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.people import Peer
 from pkn_protocol.control.reach import Reachability
 
@@ -23,6 +23,6 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
     ]
 
 
-def way_to(peer: Peer) -> str:
+def describe_connection(peer: Peer) -> str:
     """Say whether a connection is direct, or through whom it goes."""
     return sanitized(f"through {peer.through}" if peer.through else peer.way or "")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.output.advised import typed
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.recognition import OFF, RecognitionState
 
 
@@ -16,8 +16,10 @@ def recognition_line(state: RecognitionState | None) -> str:
         return ""
     parts = [sanitized(state.setting), f"{state.done:,} of {count(state.total, 'file')} done"]
     if state.empty or state.failures:
-        read = state.done - state.empty - state.failures
-        parts[-1] += f" ({read:,} read, {state.empty:,} without words, {state.failures:,} could not be read)"
+        read_count = state.done - state.empty - state.failures
+        parts[-1] += (
+            f" ({read_count:,} read, {state.empty:,} without words, {state.failures:,} could not be read)"
+        )
     if state.downloaded:
         parts.append(f"downloading the model, {size(state.downloaded)} so far")
     elif state.title is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Protocol
 
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import Contributor, ItemSummary
@@ -13,21 +13,21 @@ from pkn_protocol.control.summaries import Contributor, ItemSummary
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
 
-_ITEM = "bafyrei"
-_PERSON = "did:key:z6Mk"
+_ITEM_ID_PREFIX = "bafyrei"
+_PERSON_KEY_PREFIX = "did:key:z6Mk"
 # The daemon takes prefixes of 8 and more. Ten characters of base32 are 48 bits, less the 2 that belong to the
 # CID's header: among a million items two share them with a chance of 1 %.
-_ITEM_CHARS = 10
-_PERSON_CHARS = 10
-_DEVICE_CHARS = 12
+_ITEM_REF_CHARS = 10
+_PERSON_REF_CHARS = 10
+_DEVICE_REF_CHARS = 12
 _NEEDS_QUOTES = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
 
 
 def item_ref(identifier: str) -> str:
     """Return the beginning of an item's id, as `pkn show` takes it."""
-    if not identifier.startswith(_ITEM):
+    if not identifier.startswith(_ITEM_ID_PREFIX):
         return sanitized(identifier)
-    return sanitized(identifier[len(_ITEM) : len(_ITEM) + _ITEM_CHARS])
+    return sanitized(identifier[len(_ITEM_ID_PREFIX) : len(_ITEM_ID_PREFIX) + _ITEM_REF_CHARS])
 
 
 def short_ref(reference: str) -> str:
@@ -42,17 +42,17 @@ def version_ref(identifier: str, item: str, *, current: bool) -> str:
 
 
 def device_ref(device: str) -> str:
-    return sanitized(device[:_DEVICE_CHARS])
+    return sanitized(device[:_DEVICE_REF_CHARS])
 
 
 def key_ref(person: str) -> str:
     """Return the beginning of a person's key, as `pkn trust` takes it."""
-    if not person.startswith(_PERSON):
+    if not person.startswith(_PERSON_KEY_PREFIX):
         return sanitized(person)
-    return sanitized(person[len(_PERSON) : len(_PERSON) + _PERSON_CHARS])
+    return sanitized(person[len(_PERSON_KEY_PREFIX) : len(_PERSON_KEY_PREFIX) + _PERSON_REF_CHARS])
 
 
-def person_word(person: str, petname: str | None) -> str:
+def person_argument(person: str, petname: str | None) -> str:
     """Return the word for a person in a command: their petname, else the beginning of their key."""
     return petname or key_ref(person)
 
@@ -92,14 +92,18 @@ class Authored(Protocol):
     def author_claimed(self) -> bool: ...
 
 
-def name_of(what: Authored, *, own: bool) -> str:
+def name_of(authored: Authored, *, own: bool) -> str:
     """Name the author of an item or a remark."""
-    return author_name(what.author, what.author_name, claimed=what.author_claimed, own=own)
+    return author_name(authored.author, authored.author_name, claimed=authored.author_claimed, own=own)
 
 
-def after_first_writer(first: Contributor | None, editor: str) -> str:
+def with_first_writer(first_writer: Contributor | None, editor: str) -> str:
     """Put the first writer of an item, if it has another, before the name of its last editor."""
-    return editor if first is None else f"{name_of(first, own=first.own)}, changed by {editor}"
+    return (
+        editor
+        if first_writer is None
+        else f"{name_of(first_writer, own=first_writer.own)}, changed by {editor}"
+    )
 
 
 def person_name(petname: str | None, name: str | None) -> str:
@@ -109,7 +113,7 @@ def person_name(petname: str | None, name: str | None) -> str:
     return claimed_name(name) if name else ""
 
 
-def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
+def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
     """Write the distance of a person: you, in a circle, distance 1 to 3, stranger, or blocked."""
     if blocked:
         return "blocked"
@@ -120,22 +124,22 @@ def distance_name(distance: int | None, *, blocked: bool = False, circles: tuple
     return "you" if distance == 0 else f"distance {distance}"
 
 
-def place_of_item(item: ItemSummary | ItemDetail) -> list[str]:
+def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
     """Write how near an item's author is, and its chosen readers. A colleague's item needs one phrase."""
     if item.trust is Trust.NONE and item.distance == 1:
         if item.audience == "me":
             return ["to me"]
         return [f"{'formerly in' if item.author_left else 'in'} {sanitized(item.audience)}"]
     is_blocked = item.trust is Trust.BLOCKED
-    near = "" if item.trust is Trust.SELF else distance_name(item.distance, blocked=is_blocked)
+    relation = "" if item.trust is Trust.SELF else distance_label(item.distance, blocked=is_blocked)
     if item.colleague:
-        near = "colleague"
+        relation = "colleague"
     elif item.through and not is_blocked:
-        near = f"through {sanitized(item.through)}"
-    lapsed = "" if item.unconfirmed_since is None else "unconfirmed copy"
-    return [part for part in (near, lapsed, chosen_readers(item.audience)) if part]
+        relation = f"through {sanitized(item.through)}"
+    unconfirmed = "" if item.unconfirmed_since is None else "unconfirmed copy"
+    return [part for part in (relation, unconfirmed, audience_label(item.audience)) if part]
 
 
-def chosen_readers(audience: str) -> str | None:
+def audience_label(audience: str) -> str | None:
     """Write `to garden` for an item of a circle or for one person; None for other items."""
     return None if audience in ("public", "trusted", "private") else f"to {sanitized(audience)}"

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
 from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing
 from pkn_protocol.control.summaries import Contributor
 
 
-def through(speaker: str | None, author: str) -> str:
+def name_with_speaker(speaker: str | None, author: str) -> str:
     """Name the person whose words an author carries, and then that author."""
     return f"{sanitized(speaker)}, through {author}" if speaker else author
 
 
-def state_lines(conversation: Conversation | None) -> Iterator[str]:
+def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
     if conversation is None:
         return
     if conversation.state == "closed":
@@ -30,7 +30,7 @@ def state_lines(conversation: Conversation | None) -> Iterator[str]:
         yield f"the solution was edited, which ended your mark; to mark it again: {command}"
     elif conversation.state == "answered" and conversation.own:
         yield f"to mark the answer that solved it: {typed('comment ANSWER --solved')}"
-    yield from (sanitized(way.words) for way in conversation.progress)
+    yield from (sanitized(progress.words) for progress in conversation.progress)
 
 
 def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
@@ -52,13 +52,16 @@ def next_command(question: Question) -> str:
         preview = typed("answer {} --with {}", reference, item_ref(passing.notes[0].id))
         return f"to see what would go: {preview}"
     if question.act == PASS_ON and passing.may_know:
-        return f"to pass it on: {typed('share {} --to {} --onward', reference, _to(passing.may_know[0]))}"
+        return (
+            "to pass it on: "
+            f"{typed('share {} --to {} --onward', reference, _recipient_argument(passing.may_know[0]))}"
+        )
     if question.act == ANSWER:
         return f"to answer: {typed('answer {} --onward' if question.carrier else 'answer {}', reference)}"
     return f"to read: {typed('show {}', reference)}" if question.act == READ else ""
 
 
-def _to(person: Contributor) -> str:
+def _recipient_argument(person: Contributor) -> str:
     name = person.author_name
     return name if name.isalpha() and not person.author_claimed else person.author
 
@@ -71,9 +74,9 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     elif passing.asker is not None and not own:
         yield sanitized(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
     for note in passing.notes:
-        way = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
+        next_step = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
         yield sanitized(
-            f'a guess: your note "{note.title}" may answer it{way if passing.takes_notes else ""}'
+            f'a guess: your note "{note.title}" may answer it{next_step if passing.takes_notes else ""}'
         )
     if passing.recipients:
         yield sanitized(f"you passed it on to {', '.join(passing.recipients)}")
@@ -82,13 +85,15 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     elif passing.allowed and not passing.may_know:
         yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:
-        name, to = person.author_name, _to(person)
+        name, recipient = person.author_name, _recipient_argument(person)
         if passing.allowed:
-            way = f"to pass it on: {typed('share {} --to {} --onward', reference, to)}"
+            next_step = f"to pass it on: {typed('share {} --to {} --onward', reference, recipient)}"
         else:
-            way = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', to)}"
-        why = "".join(f' (wrote "{note.title}")' for note in passing.because if note.author == person.author)
-        yield sanitized(f"a guess: {name} may know{why}; {way}")
+            next_step = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', recipient)}"
+        reasons = "".join(
+            f' (wrote "{note.title}")' for note in passing.because if note.author == person.author
+        )
+        yield sanitized(f"a guess: {name} may know{reasons}; {next_step}")
     if passing.disclosure and not passing.recipients:
         yield sanitized(passing.disclosure)
 
@@ -96,15 +101,15 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
 def conversation_lines(comment: Comment) -> Iterator[str]:
     """Name the next steps below a comment that a friend passed on, or that brings a note."""
     reference = item_ref(comment.id)
-    introduce = typed("comment {} --introduce", reference)
+    introduce_command = typed("comment {} --introduce", reference)
     if comment.introduces:
-        yield "you are connected" if comment.connected else f"to accept: {introduce}"
+        yield "you are connected" if comment.connected else f"to accept: {introduce_command}"
         return
     if comment.enclosure:
         yield f"to read the note: {typed('show {}', item_ref(comment.enclosure))}"
     if comment.note and comment.note.can_keep:
         yield f"to keep it for the question's readers: {typed('comment {} --solved --keep', reference)}"
     if comment.reply_readers and not comment.own:
-        connecting = "" if comment.connected else f"; to connect: {introduce}"
-        reply = typed("comment {} TEXT --onward", reference)
-        yield sanitized(f"to reply to {comment.speaker}: {reply}{connecting}")
+        connect_hint = "" if comment.connected else f"; to connect: {introduce_command}"
+        reply_command = typed("comment {} TEXT --onward", reference)
+        yield sanitized(f"to reply to {comment.speaker}: {reply_command}{connect_hint}")

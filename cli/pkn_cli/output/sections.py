@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.circles import Circle
 
 

@@ -6,22 +6,22 @@ from collections.abc import Callable, Sequence
 
 import click
 
-from pkn_cli.numbers import MAX_LINES
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
+from pkn_cli.line_numbers import MAX_LINES
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.wrapping import wrap
 
-_GAP = 2
+_COLUMN_GAP = 2
 _MAX_PADDED_WIDTH = 60
 # Columns that the flexible one keeps while others can shrink, and that each keeps in the end.
-_GOOD, _LEAST = 24, 12
+_READABLE_WIDTH, _MIN_WIDTH = 24, 12
 _MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
 
 
-def team_word() -> str:
+def team_column_header() -> str:
     """Scripts that read a table get the released word."""
-    return "circle" if columns() is None else "team"
+    return "circle" if terminal_width() is None else "team"
 
 
 def print_table(
@@ -29,94 +29,107 @@ def print_table(
     rows: Sequence[Sequence[object]],
     *,
     flexible: int,
-    soft: Sequence[int] = (),
-    spare: Sequence[int] = (),
+    shrinkable: Sequence[int] = (),
+    droppable: Sequence[int] = (),
     numbered: bool = False,
 ) -> None:
     """Print rows under headers, foreign text made harmless.
 
     The first column holds references that can be typed. On a terminal each row fits in a line: the columns
-    `flexible` and `soft` are cut, and where that is not enough those of `spare` are left out, the first one
+    `flexible` and `shrinkable` are cut, and where that is not enough those of `droppable` are left out, the
+    first one
     first. A flexible last column is prose, and is wrapped instead. Elsewhere nothing is cut, and a row that
     is longer than others stands out. `numbered` is for terminals, and for tables without prose.
     """
     cells = [[sanitized("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
-    room = columns()
-    if room is None:
-        widths = _widths(cells)
+    total_width = terminal_width()
+    if total_width is None:
+        widths = _column_widths(cells)
         # One long title must not push every other row out of sight.
         widths[flexible] = min(widths[flexible], max(_MAX_PADDED_WIDTH, display_width(headers[flexible])))
-        _print(cells, widths)
+        _print_rows(cells, widths)
     elif flexible == len(headers) - 1:
-        _print_prose(cells, room)
+        _print_wrapped_rows(cells, total_width)
     else:
         margin = len(line_number(1, len(rows))) if numbered else 0
-        kept = _fitting(_widths(cells), room - margin, flexible, soft, spare)
-        shown = [[clip(row[at], width) for at, width in kept.items()] for row in cells]
-        _print(shown, list(kept.values()), numbered=numbered)
+        fitted_widths = _fit_columns(
+            _column_widths(cells), total_width - margin, flexible, shrinkable, droppable
+        )
+        clipped_cells = [[clip(row[index], width) for index, width in fitted_widths.items()] for row in cells]
+        _print_rows(clipped_cells, list(fitted_widths.values()), numbered=numbered)
 
 
-def _widths(cells: Sequence[Sequence[str]]) -> list[int]:
+def _column_widths(cells: Sequence[Sequence[str]]) -> list[int]:
     return [max(map(display_width, column)) for column in zip(*cells, strict=True)]
 
 
-def _fitting(
-    natural: list[int], room: int, flexible: int, soft: Sequence[int], spare: Sequence[int]
+def _fit_columns(
+    natural_widths: list[int],
+    total_width: int,
+    flexible: int,
+    shrinkable: Sequence[int],
+    droppable: Sequence[int],
 ) -> dict[int, int]:
     """Choose the columns that are shown, each with its width."""
-    kept = dict(enumerate(natural))
-    waiting = list(spare)
+    remaining_widths = dict(enumerate(natural_widths))
+    left_to_drop = list(droppable)
     while True:
-        widths = dict(kept)
+        widths = dict(remaining_widths)
         # As long as there is a column to spare, the flexible one stays readable.
-        last = () if waiting else ((flexible, _LEAST),)
-        for at, least in ((flexible, _GOOD), *((one, _LEAST) for one in soft), *last):
-            over = sum(widths.values()) + _GAP * (len(widths) - 1) - room
-            if over <= 0:
+        last_resort = () if left_to_drop else ((flexible, _MIN_WIDTH),)
+        for index, min_width in (
+            (flexible, _READABLE_WIDTH),
+            *((column, _MIN_WIDTH) for column in shrinkable),
+            *last_resort,
+        ):
+            excess = sum(widths.values()) + _COLUMN_GAP * (len(widths) - 1) - total_width
+            if excess <= 0:
                 return widths
-            if at in widths:
-                widths[at] = max(widths[at] - over, min(widths[at], least))
-        if sum(widths.values()) + _GAP * (len(widths) - 1) <= room or not waiting:
+            if index in widths:
+                widths[index] = max(widths[index] - excess, min(widths[index], min_width))
+        if sum(widths.values()) + _COLUMN_GAP * (len(widths) - 1) <= total_width or not left_to_drop:
             return widths
-        kept.pop(waiting.pop(0), None)
+        remaining_widths.pop(left_to_drop.pop(0), None)
 
 
-def line_number(number: int, of: int) -> str:
-    """Return the margin of a line in a list of `of` lines: its number, or spaces for a line without one."""
-    shown = str(number) if 0 < number <= MAX_LINES else ""
-    return f"{shown:>{len(str(min(of, MAX_LINES)))}}  "
+def line_number(number: int, total: int) -> str:
+    """Return the margin of a line in a list of `total` lines: its number, or spaces for a line without
+    one.
+    """
+    label = str(number) if 0 < number <= MAX_LINES else ""
+    return f"{label:>{len(str(min(total, MAX_LINES)))}}  "
 
 
-def _print(cells: Sequence[Sequence[str]], widths: Sequence[int], *, numbered: bool = False) -> None:
+def _print_rows(cells: Sequence[Sequence[str]], widths: Sequence[int], *, numbered: bool = False) -> None:
     for number, row in enumerate(cells):
-        before = dim(line_number(number, len(cells) - 1)) if numbered else ""
-        click.echo(before + _padded(row, widths, header=number == 0).rstrip())
+        margin = dim(line_number(number, len(cells) - 1)) if numbered else ""
+        click.echo(margin + _format_row(row, widths, header=number == 0).rstrip())
 
 
-def _padded(row: Sequence[str], widths: Sequence[int], *, header: bool) -> str:
+def _format_row(row: Sequence[str], widths: Sequence[int], *, header: bool) -> str:
     return "".join(
         (bold(text) if header else accent(text) if column == 0 else text)
-        + " " * (max(widths[column] - display_width(text), 0) + _GAP)
+        + " " * (max(widths[column] - display_width(text), 0) + _COLUMN_GAP)
         for column, text in enumerate(row)
     )
 
 
-def _print_prose(cells: Sequence[Sequence[str]], room: int) -> None:
+def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> None:
     """Print rows whose last cell is wrapped, beside the others or below them where there is little room."""
-    widths = _widths([row[:-1] for row in cells])
-    before = sum(widths) + _GAP * len(widths)
-    beside = room - before >= _MIN_PROSE_WIDTH
+    widths = _column_widths([row[:-1] for row in cells])
+    prefix_width = sum(widths) + _COLUMN_GAP * len(widths)
+    fits_beside = total_width - prefix_width >= _MIN_PROSE_WIDTH
     for number, (*others, prose) in enumerate(cells):
-        begin = _padded(others, widths, header=number == 0)
-        if beside:
-            first, *more = wrap(prose, room - before)
-            click.echo(f"{begin}{bold(first) if number == 0 else first}".rstrip())
-            indent = " " * before
+        prefix = _format_row(others, widths, header=number == 0)
+        if fits_beside:
+            first, *other_lines = wrap(prose, total_width - prefix_width)
+            click.echo(f"{prefix}{bold(first) if number == 0 else first}".rstrip())
+            indent = " " * prefix_width
         else:
-            click.echo(begin.rstrip())
-            more = wrap(prose, room - len(_PROSE_INDENT)) if number else []
+            click.echo(prefix.rstrip())
+            other_lines = wrap(prose, total_width - len(_PROSE_INDENT)) if number else []
             indent = _PROSE_INDENT
-        for text in filter(None, more):
+        for text in filter(None, other_lines):
             click.echo(indent + text)
 
 
@@ -129,14 +142,16 @@ def print_fields(fields: Sequence[tuple[str, str]]) -> None:
         click.echo(line)
 
 
-def field_lines(fields: Sequence[tuple[str, str]], *, styled: Callable[[str], str] = bold) -> list[str]:
-    """Lay out names and values in two columns; `styled` styles the names."""
-    shown = [(name, value) for name, value in fields if value]
-    width = max((len(name) for name, _ in shown), default=0) + _GAP
-    room = columns()
+def field_lines(fields: Sequence[tuple[str, str]], *, style_name: Callable[[str], str] = bold) -> list[str]:
+    """Lay out names and values in two columns; `style_name` styles the names."""
+    filled_fields = [(name, value) for name, value in fields if value]
+    name_width = max((len(name) for name, _ in filled_fields), default=0) + _COLUMN_GAP
+    total_width = terminal_width()
     lines: list[str] = []
-    for name, value in shown:
-        first, *others = [value] if room is None else wrap(value, max(room - width, _LEAST))
-        lines.append(f"{styled(name)}{'':{width - len(name)}}{first}")
-        lines += [" " * width + other for other in others]
+    for name, value in filled_fields:
+        first, *other_lines = (
+            [value] if total_width is None else wrap(value, max(total_width - name_width, _MIN_WIDTH))
+        )
+        lines.append(f"{style_name(name)}{'':{name_width - len(name)}}{first}")
+        lines += [" " * name_width + line for line in other_lines]
     return lines

@@ -11,12 +11,12 @@ import click
 from pkn_system import system
 
 # Without a terminal nothing is cut, but prose is still wrapped.
-_PROSE_COLUMNS = 100
+_DEFAULT_PROSE_COLUMNS = 100
 _MIN_COLUMNS = 40
 _MAX_PROSE_COLUMNS = 120
 _FIRST_COMBINING = "\u0300"
 _NARROW_SIGNS = frozenset("‐–—‘’‚“”„•…‹›€→└")
-_JOINER = "\u200d"  # makes one emoji of several
+_ZERO_WIDTH_JOINER = "\u200d"  # makes one emoji of several
 
 
 def is_terminal(stream: TextIO) -> bool:
@@ -28,12 +28,12 @@ def can_ask() -> bool:
     return is_terminal(sys.stdin) and is_terminal(sys.stderr)
 
 
-def coloured() -> bool:
+def can_use_colour() -> bool:
     """Tell whether to use colours: on a terminal, unless NO_COLOR (no-color.org) or a dumb one forbids it."""
     return is_terminal(sys.stdout) and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
-def columns(stream: TextIO | None = None) -> int | None:
+def terminal_width(stream: TextIO | None = None) -> int | None:
     """Return the width of the terminal in columns; None when `stream` (default: stdout) is no terminal."""
     if not is_terminal(sys.stdout if stream is None else stream):
         return None
@@ -42,55 +42,55 @@ def columns(stream: TextIO | None = None) -> int | None:
     return max(shutil.get_terminal_size().columns, _MIN_COLUMNS)
 
 
-def prose_columns() -> int:
+def prose_width() -> int:
     """Return the width for prose."""
-    return min(columns() or _PROSE_COLUMNS, _MAX_PROSE_COLUMNS)
+    return min(terminal_width() or _DEFAULT_PROSE_COLUMNS, _MAX_PROSE_COLUMNS)
 
 
 def bold(text: str) -> str:
-    return click.style(text, bold=True) if coloured() else text
+    return click.style(text, bold=True) if can_use_colour() else text
 
 
 def dim(text: str) -> str:
-    return click.style(text, dim=True) if coloured() else text
+    return click.style(text, dim=True) if can_use_colour() else text
 
 
 def accent(text: str) -> str:
     """Colour references and names, which the user may type next."""
-    return click.style(text, fg="cyan") if coloured() else text
+    return click.style(text, fg="cyan") if can_use_colour() else text
 
 
-def all_narrow(text: str) -> bool:
+def is_all_narrow(text: str) -> bool:
     """Tell whether each character takes one column, as in Latin scripts: then no table is loaded."""
     return text.isascii() or max(set(text) - _NARROW_SIGNS, default="") < _FIRST_COMBINING
 
 
 def display_width(text: str) -> int:
     """Count the columns of `text`; wide characters take two, combining ones none."""
-    if all_narrow(text):
+    if is_all_narrow(text):
         return len(text)
     from wcwidth import wcswidth
 
     return max(wcswidth(text), 0)
 
 
-def clip(text: str, most: int) -> str:
-    """Cut `text` to at most `most` columns, with an ellipsis at the cut."""
-    if display_width(text) <= most:
+def clip(text: str, width: int) -> str:
+    """Cut `text` to at most `width` columns, with an ellipsis at the cut."""
+    if display_width(text) <= width:
         return text
-    if all_narrow(text):
-        return f"{text[: most - 1].rstrip(' ')}…"
+    if is_all_narrow(text):
+        return f"{text[: width - 1].rstrip(' ')}…"
     from wcwidth import wcwidth
 
-    used, end = 0, 0
-    joined = False
+    used_width, end = 0, 0
+    follows_joiner = False
     for char in text:
-        used += 0 if joined else max(wcwidth(char), 0)
-        joined = char == _JOINER
-        if used > most - 1:
+        used_width += 0 if follows_joiner else max(wcwidth(char), 0)
+        follows_joiner = char == _ZERO_WIDTH_JOINER
+        if used_width > width - 1:
             break
         end += 1
     # A character may be wider with what follows it, as an emoji with a variation selector is.
-    while end and display_width(text[:end]) > most - 1:
+    while end and display_width(text[:end]) > width - 1:
         end -= 1
-    return f"{text[:end].rstrip(f' {_JOINER}')}…"
+    return f"{text[:end].rstrip(f' {_ZERO_WIDTH_JOINER}')}…"

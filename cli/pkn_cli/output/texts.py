@@ -5,47 +5,51 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.terminal import columns
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import terminal_width
 from pkn_cli.output.wrapping import wrap
 
 _MAX_RENDERED_CHARS = 100_000
 """Characters. The parser would take a second for a longer text."""
-_FENCES = ("---", "+++")
-_FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
+_FRONT_MATTER_FENCES = ("---", "+++")
+_FRONT_MATTER_FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
 
 
 def text_lines(
     text: str, *, markdown: bool, title: str = "", indent: int = 0, targets: Mapping[str, str] | None = None
 ) -> Iterable[str]:
     """Lay out a text that is indented by `indent` columns. On a terminal it does not repeat its `title`."""
-    room = columns()
-    if room is None:
+    width = terminal_width()
+    if width is None:
         return sanitized(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
     text = text.replace("\r\n", "\n")
     if markdown:
-        text = _without_fields(text)
+        text = _strip_front_matter(text)
     if text.strip() in ("", title):
         return ()
     if markdown and len(text) <= _MAX_RENDERED_CHARS:
-        from pkn_cli.output.markdown import rendered
+        from pkn_cli.output.markdown import render_markdown
 
-        lines = rendered(text, room - indent, title=title, targets=targets)
+        lines = render_markdown(text, width - indent, title=title, targets=targets)
         if lines is not None:
             return lines
-    return _as_typed(text, room - indent)
+    return _plain_lines(text, width - indent)
 
 
-def _as_typed(text: str, room: int) -> Iterator[str]:
+def _plain_lines(text: str, width: int) -> Iterator[str]:
     """Yield the lines as they are. A long one is wrapped, and continues below its first word."""
     for line in sanitized(text, lines=True, prose=True).strip("\n").expandtabs(4).split("\n"):
-        yield from wrap(line, room, indent=" " * min(len(line) - len(line.lstrip(" ")), room // 2))
+        yield from wrap(line, width, indent=" " * min(len(line) - len(line.lstrip(" ")), width // 2))
 
 
-def _without_fields(text: str) -> str:
+def _strip_front_matter(text: str) -> str:
     """Remove the front matter, whose fields the item has."""
     fence, _, rest = text.lstrip("\ufeff \t\n").partition("\n")
     lines = rest.split("\n")
-    end = next((at for at, line in enumerate(lines) if line.rstrip() in (fence.rstrip(), "...")), 0)
-    first = next((line for line in lines[:end] if line.strip() and not line.startswith("#")), "")
-    return "\n".join(lines[end + 1 :]) if fence.rstrip() in _FENCES and _FIELD.match(first) else text
+    end = next((index for index, line in enumerate(lines) if line.rstrip() in (fence.rstrip(), "...")), 0)
+    first_line = next((line for line in lines[:end] if line.strip() and not line.startswith("#")), "")
+    return (
+        "\n".join(lines[end + 1 :])
+        if fence.rstrip() in _FRONT_MATTER_FENCES and _FRONT_MATTER_FIELD.match(first_line)
+        else text
+    )

@@ -9,81 +9,85 @@ import re
 from itertools import accumulate, pairwise
 from typing import TextIO
 
-from pkn_cli.output.advised import commands_in
-from pkn_cli.output.terminal import all_narrow, columns, display_width
+from pkn_cli.output.command_hints import find_command_spans
+from pkn_cli.output.terminal import display_width, is_all_narrow, terminal_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Marks without a width. Foreign text cannot hold them: it was made harmless before."""
-_MARKS = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
+_STRIP_MARKS_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
 _SPACES_OR_WORD = re.compile(r" +|[^ ]+")
 
 
-def wrap(text: str, most: int, *, indent: str = "") -> list[str]:
-    """Wrap one line of text to at most `most` columns; a longer word gets a line of its own.
+def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
+    """Wrap one line of text to at most `max_width` columns; a longer word gets a line of its own.
 
     `indent` begins all lines after the first.
     """
-    if width_of(text) <= most:
+    if visible_width(text) <= max_width:
         return [text]
-    starts = line_starts(text, most, hanging=len(indent))
+    starts = find_line_starts(text, max_width, hanging_indent=len(indent))
     lines = [text[begin:end].rstrip(" ") for begin, end in pairwise([*starts, len(text)])]
     return [lines[0], *(indent + line for line in lines[1:])]
 
 
-def line_starts(text: str, most: int, *, hanging: int = 0) -> list[int]:
-    """Find where the lines of `text` begin once it is wrapped. Lines after the first have `hanging` columns
+def find_line_starts(text: str, max_width: int, *, hanging_indent: int = 0) -> list[int]:
+    """Find where the lines of `text` begin once it is wrapped.
+
+    Lines after the first have `hanging_indent` columns
     less."""
-    starts, at, used, filled = [0], 0, 0, False
-    for piece in _pieces(text):
-        width = width_of(piece)
+    starts, position, used_width, has_word = [0], 0, 0, False
+    for piece in _split_at_breaks(text):
+        width = visible_width(piece)
         if not piece.isspace():
-            if filled and used + width > most:
-                starts.append(at)
-                used = hanging
-            filled = True
-        used += width
-        at += len(piece)
+            if has_word and used_width + width > max_width:
+                starts.append(position)
+                used_width = hanging_indent
+            has_word = True
+        used_width += width
+        position += len(piece)
     return starts
 
 
-def wrapped_for(stream: TextIO, text: str) -> str:
+def wrap_for_stream(stream: TextIO, text: str) -> str:
     """Wrap a message if `stream` is a terminal."""
-    most = columns(stream)
-    return text if most is None else "\n".join(wrap(text, most))
+    max_width = terminal_width(stream)
+    return text if max_width is None else "\n".join(wrap(text, max_width))
 
 
-def width_of(text: str) -> int:
+def visible_width(text: str) -> int:
     """Count the columns of `text` without its marks."""
-    return display_width(text.translate(_MARKS))
+    return display_width(text.translate(_STRIP_MARKS_TABLE))
 
 
-def _pieces(text: str) -> list[str]:
+def _split_at_breaks(text: str) -> list[str]:
     """Split text where a line may end."""
-    within_commands = {place for first, end in commands_in(text) for place in range(first + 1, end)}
-    borders = accumulate(map(len, _words(text)), initial=0)
-    breaks = [place for place in borders if place not in within_commands]
+    within_commands = {
+        position for start, end in find_command_spans(text) for position in range(start + 1, end)
+    }
+    boundaries = accumulate(map(len, _split_words(text)), initial=0)
+    breaks = [position for position in boundaries if position not in within_commands]
     return [text[begin:end] for begin, end in pairwise(breaks)]
 
 
-def _words(text: str) -> list[str]:
+def _split_words(text: str) -> list[str]:
     """Split text into runs of spaces, words, and wide characters with their combining ones."""
     words: list[str] = _SPACES_OR_WORD.findall(text)
-    if all_narrow(text):
+    if is_all_narrow(text):
         return words
     from wcwidth import wcwidth
 
     pieces: list[str] = []
     for word in words:
-        if all_narrow(word):
+        if is_all_narrow(word):
             pieces.append(word)
             continue
-        begin, wide = 0, False
-        for at, char in enumerate(word):
+        begin, follows_wide = 0, False
+        for position, char in enumerate(word):
             width = wcwidth(char)
-            if at > begin and (width > 1 or (wide and width == 1)):
-                pieces.append(word[begin:at])
-                begin = at
+            if position > begin and (width > 1 or (follows_wide and width == 1)):
+                pieces.append(word[begin:position])
+                begin = position
             if width > 0:
-                wide = width > 1
+                follows_wide = width > 1
         pieces.append(word[begin:])
     return pieces

@@ -5,19 +5,21 @@ from __future__ import annotations
 import subprocess
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
+from pkn_cli.output.command_hints import typed
 
-_SECONDS = 30.0
+_TIMEOUT_SECONDS = 30.0
 
 
-def call(*command: str) -> str:
+def run_manager(*command: str) -> str:
     """Run a command of the service manager, and return its output.
 
     Raises:
         Failure: it is missing, or failed; with the first line that it printed.
     """
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_SECONDS, check=False)
+        process = subprocess.run(
+            command, capture_output=True, text=True, timeout=_TIMEOUT_SECONDS, check=False
+        )
     except FileNotFoundError:
         raise Failure(
             "no-service-manager",
@@ -25,11 +27,14 @@ def call(*command: str) -> str:
             f"let your own start-up script run: {typed('up')}",
         ) from None
     except subprocess.TimeoutExpired:
-        raise Failure("timed-out", f"{' '.join(command)} did not end within {_SECONDS:.0f} s") from None
-    if done.returncode != 0:
-        said = (done.stderr or done.stdout).strip().splitlines()
+        raise Failure(
+            "timed-out", f"{' '.join(command)} did not end within {_TIMEOUT_SECONDS:.0f} s"
+        ) from None
+    if process.returncode != 0:
+        output_lines = (process.stderr or process.stdout).strip().splitlines()
         raise Failure(
             "service-failed",
-            f"{' '.join(command)} failed: {said[0] if said else f'status {done.returncode}'}",
+            f"{' '.join(command)} failed: "
+            f"{output_lines[0] if output_lines else f'status {process.returncode}'}",
         )
-    return done.stdout
+    return process.stdout

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_cli.failures import Failure
-from pkn_cli.service.calls import call
+from pkn_cli.service.calls import run_manager
 from pkn_system import system
 
 
@@ -23,7 +23,7 @@ class Launchd:
 
     def install(self, command: Sequence[str], errors: Path) -> None:
         self.file.parent.mkdir(parents=True, exist_ok=True)
-        self.file.write_bytes(agent(self._label, command, errors))
+        self.file.write_bytes(build_agent_plist(self._label, command, errors))
 
     def remove(self) -> None:
         # The agent stays loaded until the user logs out: unloading would stop the daemon and its page.
@@ -32,11 +32,11 @@ class Launchd:
     def start(self) -> None:
         # An agent that is loaded already cannot be loaded again.
         with suppress(Failure):
-            call("launchctl", "bootstrap", self._domain, str(self.file))
-        call("launchctl", "kickstart", f"{self._domain}/{self._label}")
+            run_manager("launchctl", "bootstrap", self._domain, str(self.file))
+        run_manager("launchctl", "kickstart", f"{self._domain}/{self._label}")
 
 
-def agent(label: str, command: Sequence[str], errors: Path) -> bytes:
+def build_agent_plist(label: str, command: Sequence[str], errors: Path) -> bytes:
     """Write the property list for a command."""
     return plistlib.dumps(
         {

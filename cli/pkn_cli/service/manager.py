@@ -10,8 +10,8 @@ from pathlib import Path
 from pkn_system import system
 from pkn_system.interface import ServiceManager as ServiceManager
 
-_ERRORS = "service-errors"
-_SYSTEM_UNITS = Path("/etc/systemd/system/multi-user.target.wants")
+_ERRORS_FILE_NAME = "service-errors"
+_ENABLED_UNITS_FOLDER = Path("/etc/systemd/system/multi-user.target.wants")
 
 
 def manager_of(home: Path) -> ServiceManager:
@@ -28,7 +28,7 @@ def manager_of(home: Path) -> ServiceManager:
     return system.login_item(name)
 
 
-def installed(home: Path) -> ServiceManager | None:
+def installed_service(home: Path) -> ServiceManager | None:
     """Return the manager of a home's service if it is installed."""
     manager = manager_of(home)
     return manager if manager.file.exists() else None
@@ -51,15 +51,15 @@ def daemon_command(home: Path) -> list[str]:
 
 def errors_file(home: Path) -> Path:
     """Return the file with the reasons why the service did not start."""
-    return home / _ERRORS
+    return home / _ERRORS_FILE_NAME
 
 
 def system_unit_of(home: Path) -> Path | None:
     """Find the enabled unit of the system that serves a home."""
-    for file in _SYSTEM_UNITS.glob("pkn*.service"):
-        from pkn_cli.service.systemd import quoted
+    for file in _ENABLED_UNITS_FOLDER.glob("pkn*.service"):
+        from pkn_cli.service.systemd import quote_word
 
         with suppress(OSError):
-            if quoted(str(home)) in file.read_text("utf-8", "replace"):
+            if quote_word(str(home)) in file.read_text("utf-8", "replace"):
                 return file.resolve()
     return None

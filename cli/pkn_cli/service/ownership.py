@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import shell_command, typed, unbroken
-from pkn_cli.service.calls import call
+from pkn_cli.output.command_hints import mark_unbreakable, shell_command, typed
+from pkn_cli.service.calls import run_manager
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,11 +18,13 @@ class UnitState:
     pid: int
 
 
-def unit_state(unit: Path, *, of_user: bool = False) -> UnitState | None:
+def unit_state(unit: Path, *, is_user_unit: bool = False) -> UnitState | None:
     """Ask systemd about a unit; None if it does not answer."""
-    scope = ["--user"] if of_user else []
+    scope = ["--user"] if is_user_unit else []
     try:
-        output = call("systemctl", *scope, "show", "--property=ActiveState,SubState,MainPID", unit.name)
+        output = run_manager(
+            "systemctl", *scope, "show", "--property=ActiveState,SubState,MainPID", unit.name
+        )
         values = dict(line.split("=", 1) for line in output.splitlines())
         # A unit that never gives up waits for its next try, and is not called failed.
         has_failed = values["ActiveState"] == "failed" or values["SubState"] == "auto-restart"
@@ -31,7 +33,7 @@ def unit_state(unit: Path, *, of_user: bool = False) -> UnitState | None:
         return None
 
 
-def takes_over(unit: Path) -> bool:
+def can_take_over(unit: Path) -> bool:
     """Tell whether a server's unit stops another daemon by itself. Those of releases up to 0.7 do not."""
     return "\nExecStartPre=" in unit.read_text("utf-8", "replace")
 
@@ -39,9 +41,9 @@ def takes_over(unit: Path) -> bool:
 def take_over_command(unit: Path) -> str:
     """Write the command by which a server's unit replaces a daemon that was started by hand."""
     restart = shell_command("sudo systemctl restart {}", unit.stem)
-    return restart if takes_over(unit) else unbroken(f"{typed('down')}; {restart}")
+    return restart if can_take_over(unit) else mark_unbreakable(f"{typed('down')}; {restart}")
 
 
-def renew_command(unit: Path) -> str:
-    save = shell_command("sudo tee {}", str(unit))
-    return unbroken(f"{typed('service unit')} | {save}; sudo systemctl daemon-reload")
+def renew_unit_command(unit: Path) -> str:
+    save_command = shell_command("sudo tee {}", str(unit))
+    return mark_unbreakable(f"{typed('service unit')} | {save_command}; sudo systemctl daemon-reload")

@@ -9,13 +9,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.service.calls import call
+from pkn_cli.output.command_hints import typed
+from pkn_cli.service.calls import run_manager
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.
-_HOME_IN_USE = 75
+_HOME_IN_USE_STATUS = 75
 
-_UNIT = """\
+_USER_UNIT_TEMPLATE = """\
 [Unit]
 Description=pkn: personal knowledge network
 Documentation=man:pkn(1)
@@ -35,7 +35,7 @@ RestartPreventExitStatus={in_use}
 WantedBy=default.target
 """
 
-_SYSTEM_UNIT = """\
+_SYSTEM_UNIT_TEMPLATE = """\
 [Unit]
 Description=pkn: personal knowledge network
 Wants=network-online.target
@@ -66,16 +66,16 @@ class Systemd:
 
     @property
     def file(self) -> Path:
-        settings = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
-        return Path(settings) / "systemd" / "user" / self._unit
+        config_folder = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
+        return Path(config_folder) / "systemd" / "user" / self._unit
 
     def install(self, command: Sequence[str], errors: Path) -> None:
         is_new = not self.file.exists()
         self.file.parent.mkdir(parents=True, exist_ok=True)
-        self.file.write_text(unit(command, errors), "utf-8")
+        self.file.write_text(build_user_unit(command, errors), "utf-8")
         try:
-            call("systemctl", "--user", "daemon-reload")
-            call("systemctl", "--user", "enable", self._unit)
+            run_manager("systemctl", "--user", "daemon-reload")
+            run_manager("systemctl", "--user", "enable", self._unit)
         except BaseException as error:
             if is_new:
                 self.file.unlink()
@@ -84,47 +84,53 @@ class Systemd:
             raise
 
     def remove(self) -> None:
-        call("systemctl", "--user", "disable", self._unit)
+        run_manager("systemctl", "--user", "disable", self._unit)
         self.file.unlink()
-        call("systemctl", "--user", "daemon-reload")
+        run_manager("systemctl", "--user", "daemon-reload")
 
     def start(self) -> None:
         # The limit is for a lasting fault, and must not refuse the user. A unit that is not loaded has none.
         with suppress(Failure):
-            call("systemctl", "--user", "reset-failed", self._unit)
-        call("systemctl", "--user", "start", self._unit)
+            run_manager("systemctl", "--user", "reset-failed", self._unit)
+        run_manager("systemctl", "--user", "start", self._unit)
 
 
-def unit(command: Sequence[str], errors: Path) -> str:
+def build_user_unit(command: Sequence[str], errors: Path) -> str:
     """Write the unit file for a command."""
-    return _UNIT.format(command=_line(command), errors=_without_specifiers(str(errors)), in_use=_HOME_IN_USE)
+    return _USER_UNIT_TEMPLATE.format(
+        command=_format_exec_line(command), errors=_escape_specifiers(str(errors)), in_use=_HOME_IN_USE_STATUS
+    )
 
 
-def system_unit(command: Sequence[str], home: Path, user: str) -> str:
+def build_system_unit(command: Sequence[str], home: Path, user: str) -> str:
     """Write the unit for a server. It never gives up, since nobody is there to start it again.
 
     It first stops a daemon that an installation, an update or `pkn up` has started.
     """
-    stop = [sys.executable, "-P", "-m", "pkn_cli.desktop", "--home", str(home), "--stop"]
+    stop_command = [sys.executable, "-P", "-m", "pkn_cli.desktop", "--home", str(home), "--stop"]
     # Only commands have variables.
-    mount = quoted(str(home)).replace("$$", "$")
-    return _SYSTEM_UNIT.format(
-        stop=_line(stop), command=_line(command), home=mount, user=user, in_use=_HOME_IN_USE
+    mount = quote_word(str(home)).replace("$$", "$")
+    return _SYSTEM_UNIT_TEMPLATE.format(
+        stop=_format_exec_line(stop_command),
+        command=_format_exec_line(command),
+        home=mount,
+        user=user,
+        in_use=_HOME_IN_USE_STATUS,
     )
 
 
-def _line(command: Sequence[str]) -> str:
+def _format_exec_line(command: Sequence[str]) -> str:
     if not set(command[0]).isdisjoint("'\"\\$"):
         # systemd takes these in arguments, but not in the name of a program.
         command = ["/usr/bin/env", *command]
-    return " ".join(map(quoted, command))
+    return " ".join(map(quote_word, command))
 
 
-def quoted(word: str) -> str:
+def quote_word(word: str) -> str:
     """Quote a word as systemd.syntax(7) reads it. A dollar sign would begin a variable."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("$", "$$")
-    return f'"{_without_specifiers(escaped)}"'
+    return f'"{_escape_specifiers(escaped)}"'
 
 
-def _without_specifiers(text: str) -> str:
+def _escape_specifiers(text: str) -> str:
     return text.replace("%", "%%")

@@ -18,8 +18,8 @@ from pkn_cli.context import App
 from pkn_cli.desktop.installing import hand_over
 from pkn_cli.diagnosis import machine
 from pkn_cli.service import manager
-from pkn_cli.service.systemd import system_unit
-from pkn_client.process import daemon_process
+from pkn_cli.service.systemd import build_system_unit
+from pkn_client.process import find_daemon_pid
 from pkn_system import system
 from pknd.storage.home import Home
 from tests.support.harness import Node
@@ -53,7 +53,7 @@ def test_systemd_accepts_the_system_unit(tmp_path: Path, monkeypatch: pytest.Mon
     (file := tmp_path / "pknd.service").write_text(node.run("service", "unit").stdout)
     checked = subprocess.run(["systemd-analyze", "verify", file], capture_output=True, text=True, check=False)
     assert checked.returncode == 0 and "pknd.service" not in checked.stderr, checked.stderr
-    monkeypatch.setattr(manager, "_SYSTEM_UNITS", tmp_path)
+    monkeypatch.setattr(manager, "_ENABLED_UNITS_FOLDER", tmp_path)
     assert manager.system_unit_of(node.home.resolve()) and not manager.system_unit_of(node.home.parent)
 
 
@@ -67,7 +67,7 @@ def test_the_unit_stops_a_daemon_that_was_started_by_hand(tmp_path: Path) -> Non
         [stop] = re.findall(r"(?m)^ExecStartPre=-(.*)", unit)
         for _ in ("running", "stopped"):
             subprocess.run(shlex.split(stop), check=True)
-            assert daemon_process(node.home) is None
+            assert find_daemon_pid(node.home) is None
     finally:
         node.pkn("down")
     assert "\nOOMPolicy=continue\n" in unit
@@ -79,9 +79,9 @@ class Server:
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.home = folder.resolve()
         self.unit = folder / "pknd.service"
-        self.unit.write_text(system_unit(["pknd"], self.home, "ann"))
+        self.unit.write_text(build_system_unit(["pknd"], self.home, "ann"))
         self._systemctl = folder / "systemctl"
-        monkeypatch.setattr(manager, "_SYSTEM_UNITS", folder)
+        monkeypatch.setattr(manager, "_ENABLED_UNITS_FOLDER", folder)
         monkeypatch.setenv("PATH", str(folder))
 
     def reports(self, state: str, pid: int) -> None:
@@ -109,14 +109,14 @@ def test_doctor_compares_the_unit_with_the_daemon(
 ):
     server = Server(tmp_path, monkeypatch)
     server.reports(state, main_pid)
-    monkeypatch.setattr(machine, "daemon_process", lambda home: daemon_pid)
-    finding = machine.service(server.home)
+    monkeypatch.setattr(machine, "find_daemon_pid", lambda home: daemon_pid)
+    finding = machine.check_service(server.home)
     if problem is None:
-        assert not finding.next and not finding.hint
+        assert not finding.next_step and not finding.hint
         server.is_from_an_earlier_release()
-        assert "service unit | sudo tee" in machine.service(server.home).hint
+        assert "service unit | sudo tee" in machine.check_service(server.home).hint
     else:
-        assert problem in finding.found and finding.next.endswith("sudo systemctl restart pknd")
+        assert problem in finding.message and finding.next_step.endswith("sudo systemctl restart pknd")
 
 
 @pytest.mark.needs("posix")
@@ -136,8 +136,8 @@ def test_an_update_says_how_the_unit_takes_over(tmp_path, monkeypatch, capsys):
 )
 def test_doctor_warns_of_a_home_on_a_network_drive(tmp_path, monkeypatch, kind, is_remote):
     monkeypatch.setattr(type(system), "remote_volume_type", lambda self, path: kind)
-    finding = machine.disk(tmp_path)
-    assert ("network drive" in finding.found and "local disk" in finding.next) == is_remote
+    finding = machine.check_disk(tmp_path)
+    assert ("network drive" in finding.message and "local disk" in finding.next_step) == is_remote
 
 
 async def test_a_home_on_a_network_drive_starts_with_an_alert(tmp_path, monkeypatch):

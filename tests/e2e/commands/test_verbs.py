@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from pkn_cli.root import pkn
 from pkn_cli.service import manager
-from pkn_cli.service.systemd import system_unit
+from pkn_cli.service.systemd import build_system_unit
 from tests.support.harness import Node, running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 from tests.support.released import ReleasedNode
@@ -101,8 +101,8 @@ def test_a_server_keeps_running_if_systemd_refuses_the_restart(tmp_path, monkeyp
     ann = Node("Ann", tmp_path)
     (tmp_path / "systemctl").write_text('#!/bin/sh\n[ "$1" = is-active ]\n')
     (tmp_path / "systemctl").chmod(0o755)
-    (tmp_path / "pknd.service").write_text(system_unit(["pknd"], ann.home.resolve(), "ann"))
-    monkeypatch.setattr(manager, "_SYSTEM_UNITS", tmp_path)
+    (tmp_path / "pknd.service").write_text(build_system_unit(["pknd"], ann.home.resolve(), "ann"))
+    monkeypatch.setattr(manager, "_ENABLED_UNITS_FOLDER", tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     with running(ann):
         assert (

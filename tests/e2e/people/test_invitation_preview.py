@@ -42,7 +42,7 @@ def test_a_terminal_asks_both_sides(people: People, tmp_path: Path, monkeypatch:
         trust_each_other(anna, friend)
         assert "Doctor" in titles(friend)
         assert "Doctor" not in anna.run("invite", text="y\n").stderr
-        monkeypatch.setattr("pkn_cli.readable.can_ask", lambda: True)
+        monkeypatch.setattr("pkn_cli.trust_preview.can_ask", lambda: True)
         told = anna.run("invite", text="y\n").stderr
         assert "- Doctor" in told and "deleted for Fritz" in told
         [*_, invitation] = anna.pkn("invite", "list")["invitations"]

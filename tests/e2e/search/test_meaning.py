@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_cli.assistants import Allowed, server
+from pkn_cli.assistants import Permissions, create_server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
@@ -277,7 +277,7 @@ def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Pat
         shown = " ".join(node.run("query", DAYS_OFF, "--explain").stdout.split())
         assert "found by meaning" in shown and "words 0 + meaning" in shown
         for private in (False, True):
-            tools = server(node.control, Allowed(private=private), node.home)
+            tools = create_server(node.control, Permissions(private=private), node.home)
             for tool, name in (("search", "question"), ("who_knows", "subject")):
                 assert ("Vacation" in str(asyncio.run(tools.call_tool(tool, {name: DAYS_OFF})))) == private
         [(vector,)] = node.asked_of_disk("SELECT vectors FROM embedding ORDER BY doc LIMIT 1")

@@ -12,7 +12,7 @@ from urllib.parse import unquote
 import pytest
 
 from bench.links import crawl, marked_copy
-from pkn_cli.output.markdown import rendered
+from pkn_cli.output.markdown import render_markdown
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest
@@ -131,7 +131,7 @@ def test_links_survive_the_edit_of_a_colleague(harbour: Harbour) -> None:
 def test_the_terminal_names_the_items(harbour: Harbour) -> None:
     named = ids(harbour.bruno)
     item = harbour.bruno.pkn("show", named["Nets"])
-    lines = " ".join(rendered(item["text"], 80, targets=item["targets"]) or ())
+    lines = " ".join(render_markdown(item["text"], 80, targets=item["targets"]) or ())
     assert f"[[rules]] ({item_ref(named['Net rules'])}) top ({item_ref(named['Harbour'])})" in lines
 
 

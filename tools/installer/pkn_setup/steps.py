@@ -13,7 +13,7 @@ assert sys.platform == "win32"
 
 from pkn_cli.context import App
 from pkn_cli.last_start import last_options
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pkn_system.home import home_folder
 from pknd.base.version import VERSION
 from pknd.main import load_daemon
@@ -84,7 +84,7 @@ STEPS = {step.__name__: step for step in (check, stop, resume, finish, remove)}
 
 
 def _stop_daemons(homes: set[Path]) -> None:
-    for home in filter(daemon_process, homes):
+    for home in filter(find_daemon_pid, homes):
         _STOPPED.write_text(json.dumps([str(path) for path in {home, *_read_stopped()}]), "ascii")
         _call_desktop("--stop", "--home", home)
 

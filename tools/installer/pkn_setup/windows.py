@@ -22,7 +22,7 @@ import win32gui
 import win32process
 from win32com.shell import shell
 
-from pkn_client.process import daemon_process
+from pkn_client.process import find_daemon_pid
 from pkn_system import system
 from pkn_system.home import home_folder
 
@@ -38,7 +38,7 @@ def find_served_homes(programs: Sequence[Path]) -> set[Path]:
     for process in _find_processes(programs):
         with suppress(psutil.Error):  # Windows denies access to a process that is ending
             home = home_folder(_home_option(process.cmdline()) or process.environ().get("PKN_HOME"))
-            if daemon_process(home) == process.pid:
+            if find_daemon_pid(home) == process.pid:
                 homes.add(home)
     return homes
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.output.markdown import rendered
+from pkn_cli.output.markdown import render_markdown
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.discovering import WhoRequest
@@ -106,7 +106,7 @@ def test_lines_that_only_look_like_marks_stay_text() -> None:
 
 def test_a_terminal_shows_only_the_block_of_a_conflict_as_typed() -> None:
     table = "| a |\n|---|\n" + marked("| hers |\n", "| his |\n")
-    assert "\n".join(rendered(f"- top\n\n{table}\n- end\n", 60) or ()) == f"• top\n\n{table}\n• end"
+    assert "\n".join(render_markdown(f"- top\n\n{table}\n- end\n", 60) or ()) == f"• top\n\n{table}\n• end"
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pkn_cli.output.people import standing
+from pkn_cli.output.people import relationship_label
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from tests.support.inside import Inside
@@ -46,7 +46,7 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
                 assert "Anna" in text and "stranger" not in text, address
             assert "stranger" not in part_of((await browser.get("/who?q=rota"))[1], "main").text_content()
         peers = (await chiara.daemon.network.directory.list_peers()).peers
-        assert {standing(peer) for peer in peers} == {"former colleague"}
+        assert {relationship_label(peer) for peer in peers} == {"former colleague"}
         async with browser_of(bruno.daemon) as browser:
             assert "You have left aero" in (await browser.send("/circles/leave", name="aero", sure="yes"))[1]
             await settle()

@@ -8,13 +8,13 @@ from collections.abc import Sequence
 
 import click
 
-from pkn_cli.context import EDITED, WRITTEN
+from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY
 from pkn_cli.editor import EditorFile, open_editor
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.terminal import is_terminal
 
 # Less than the control API's limit of 16 MiB a request, in which JSON makes six bytes of some characters.
-TEXT_BYTES = 2 * 1024 * 1024
+MAX_TEXT_BYTES = 2 * 1024 * 1024
 
 
 def text_from_stdin() -> str:
@@ -23,8 +23,8 @@ def text_from_stdin() -> str:
     Raises:
         Failure: it is empty, too long, or not UTF-8.
     """
-    data = sys.stdin.buffer.read(TEXT_BYTES + 1)
-    text = _decoded(data, "standard input", "save the text as a file and name that")
+    data = sys.stdin.buffer.read(MAX_TEXT_BYTES + 1)
+    text = _decode_text(data, "standard input", "save the text as a file and name that")
     if not text.strip():
         raise Failure("empty", "standard input is empty", "pipe a text in, or name a file")
     return text
@@ -35,7 +35,7 @@ def text_from_stream(name: str) -> str:
     if name == "-":
         return text_from_stdin()
     with open(name, "rb") as stream:  # noqa: PTH123
-        text = _decoded(stream.read(TEXT_BYTES + 1), name, "save it as a file and name that")
+        text = _decode_text(stream.read(MAX_TEXT_BYTES + 1), name, "save it as a file and name that")
     if not text.strip():
         raise Failure("empty", f"{name} is empty", "check the command that writes it")
     return text
@@ -48,19 +48,19 @@ def text_from_file(path: str) -> str:
         Failure: it is too long, or not UTF-8.
     """
     with open(path, "rb") as file:  # noqa: PTH123
-        return _decoded(file.read(TEXT_BYTES + 1), path, "save it as UTF-8 text")
+        return _decode_text(file.read(MAX_TEXT_BYTES + 1), path, "save it as UTF-8 text")
 
 
-def _decoded(data: bytes, name: str, hint: str) -> str:
-    if len(data) > TEXT_BYTES:
-        raise Failure("too-large", f"{name} is larger than {TEXT_BYTES} bytes", hint)
+def _decode_text(data: bytes, name: str, hint: str) -> str:
+    if len(data) > MAX_TEXT_BYTES:
+        raise Failure("too-large", f"{name} is larger than {MAX_TEXT_BYTES} bytes", hint)
     try:
         return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         raise Failure("not-text", f"{name} is not UTF-8 text", hint) from error
 
 
-def text_given(words: Sequence[str], what: str) -> str:
+def text_from_arguments(words: Sequence[str], noun: str) -> str:
     """Return a text that was typed, or is read from standard input (`-`) or the editor (nothing typed).
 
     Raises:
@@ -74,47 +74,47 @@ def text_given(words: Sequence[str], what: str) -> str:
     if not text.strip():
         raise Failure(
             "usage",
-            f"the {what} is empty",
+            f"the {noun} is empty",
             "type one, or leave it out to open your editor",
             status=Exit.WRONG_USAGE,
         )
     return text
 
 
-def text_from_editor(before: str = "", *, may_stay: bool = False) -> str:
-    """Open $VISUAL or $EDITOR with `before`, and return what the user wrote.
+def text_from_editor(original: str = "", *, allow_unchanged: bool = False) -> str:
+    """Open $VISUAL or $EDITOR with `original`, and return what the user wrote.
 
-    With `may_stay`, saving it unchanged is enough. Leaving without a save always cancels.
+    With `allow_unchanged`, saving it unchanged is enough. Leaving without a save always cancels.
 
     Raises:
         Failure: there is no editor to open, it failed, or the user changed nothing.
     """
-    if not editor_at_hand():
+    if not can_open_editor():
         raise Failure(
             "usage",
             "there is no terminal to edit on",
             "name a file, or - for standard input",
             status=Exit.WRONG_USAGE,
         )
-    file = open_editor(before)
-    after = edited_text(file, before)
-    if after == before:
-        if may_stay and file.is_saved:
-            return before
-        file.check_waited()
-    if after == before or not after.strip():
+    file = open_editor(original)
+    edited = edited_text(file, original)
+    if edited == original:
+        if allow_unchanged and file.is_saved:
+            return original
+        file.check_editor_waited()
+    if edited == original or not edited.strip():
         raise Failure("unchanged", "you changed nothing, so nothing was published")
-    return after
+    return edited
 
 
-def edited_text(file: EditorFile, before: str) -> str:
+def edited_text(file: EditorFile, original: str) -> str:
     """Read what the editor has saved, in any encoding that an import reads.
 
     Raises:
         Failure: it is too long, or no text.
     """
     if not file.is_changed:
-        return before
+        return original
     data = file.path.read_bytes()
     try:
         text = data.decode("utf-8-sig")
@@ -129,24 +129,24 @@ def edited_text(file: EditorFile, before: str) -> str:
         if note:
             click.echo(f"pkn: {note}", err=True)
     # Editors on Windows may save other line ends than the text had.
-    return text if "\r\n" in before else text.replace("\r\n", "\n")
+    return text if "\r\n" in original else text.replace("\r\n", "\n")
 
 
-def keep_written(context: click.Context, error: BaseException) -> None:
+def rescue_written_text(context: click.Context, error: BaseException) -> None:
     """Keep the user's text after a command failed, and tell where: nobody writes it twice."""
-    files: list[EditorFile] = context.meta.pop(EDITED, [])
-    written = context.meta.pop(WRITTEN, None)
-    if not files and written is not None:
+    files: list[EditorFile] = context.meta.pop(EDITOR_FILES_KEY, [])
+    text = context.meta.pop(WRITTEN_TEXT_KEY, None)
+    if not files and text is not None:
         files.append(EditorFile(""))
-        files[0].path.write_bytes(written.encode("utf-8", "replace"))
-    for kept in filter(None, [file.keep() for file in files]):
+        files[0].path.write_bytes(text.encode("utf-8", "replace"))
+    for notice in filter(None, [file.keep_if_needed() for file in files]):
         if isinstance(error, Failure):
-            error.hint = f"{kept}; {error.hint}" if error.hint else kept
+            error.hint = f"{notice}; {error.hint}" if error.hint else notice
         else:
-            click.echo(f"\n{kept}", err=True)
+            click.echo(f"\n{notice}", err=True)
 
 
-def editor_at_hand() -> bool:
+def can_open_editor() -> bool:
     """Tell whether an editor can open: one is named, or the system's own has a terminal."""
-    named = os.environ.get("VISUAL") or os.environ.get("EDITOR")
-    return bool(named) or is_terminal(sys.stdin) or is_terminal(sys.stderr)
+    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
+    return bool(editor) or is_terminal(sys.stdin) or is_terminal(sys.stderr)

@@ -8,7 +8,7 @@ from typing import TypeVar
 import click
 
 from pkn_cli.failures import Failure
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.errors import ErrorCode
 
@@ -25,19 +25,23 @@ def confirm(question: str, *, otherwise: str) -> None:
         raise Failure("declined", otherwise)
 
 
-def widening(send: Callable[[bool], _T], *, yes: bool) -> _T:
+def send_confirming_readers(send: Callable[[bool], _T], *, yes: bool) -> _T:
     """Send a request. If it gives something more readers, get the user's yes and send it again with that."""
-    return _asked(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
+    return _send_or_confirm(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
 
 
-def confirming(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:
+def send_with_confirmation(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:
     """Send a request. If the daemon names a consequence, get the user's yes and send it again with that."""
     return (
-        send(True) if yes else _asked(send, ErrorCode.UNCONFIRMED, question, "nothing was changed", yes=False)
+        send(True)
+        if yes
+        else _send_or_confirm(send, ErrorCode.UNCONFIRMED, question, "nothing was changed", yes=False)
     )
 
 
-def _asked(send: Callable[[bool], _T], code: ErrorCode, question: str, otherwise: str, *, yes: bool) -> _T:
+def _send_or_confirm(
+    send: Callable[[bool], _T], code: ErrorCode, question: str, otherwise: str, *, yes: bool
+) -> _T:
     try:
         return send(False)
     except Failure as failure:

@@ -8,8 +8,8 @@ from difflib import SequenceMatcher
 
 import click
 
-from pkn_cli.output.foreign import sanitized
-from pkn_cli.output.terminal import coloured, dim
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import can_use_colour, dim
 from pkn_protocol.control.comments import SuggestedChange
 
 _WORD = re.compile(r"\w+|\s+|[^\w\s]")
@@ -17,13 +17,13 @@ _MAX_DIFF_WORDS = 4_000
 """Most words of a change that is coloured by words. A longer one is coloured by lines."""
 
 
-def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator[str]:
-    """Yield the state of a suggestion and its message; with `whole`, the change too."""
+def suggestion_lines(change: SuggestedChange, *, with_diff: bool = True) -> Iterator[str]:
+    """Yield the state of a suggestion and its message; with `with_diff`, the change too."""
     state = "waiting for a decision" if change.state == "open" else sanitized(change.state)
     yield dim(f"{'an edit' if change.is_edit else 'a suggested change'}, {state}")
     if change.message:
         yield sanitized(change.message)
-    if whole:
+    if with_diff:
         if change.title:
             yield f"title: {sanitized(change.title)}"
         if tags := [*(f"+{tag}" for tag in change.tags_added), *(f"-{tag}" for tag in change.tags_removed)]:
@@ -34,7 +34,7 @@ def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator
 def diff_lines(diff: str) -> Iterator[str]:
     """Yield the lines to print. Without colours that is the diff itself."""
     lines = sanitized(diff, lines=True, prose=True).split("\n")[:-1]
-    if not coloured():
+    if not can_use_colour():
         yield from lines
         return
     old: list[str] = []
@@ -45,13 +45,13 @@ def diff_lines(diff: str) -> Iterator[str]:
         elif line.startswith("+"):
             new.append(line[1:])
         else:
-            yield from _changed("\n".join(old), "\n".join(new))
+            yield from _word_diff_lines("\n".join(old), "\n".join(new))
             old, new = [], []
             if line:
                 yield dim(line) if line.startswith("@@") else line[1:]
 
 
-def _changed(old: str, new: str) -> Iterator[str]:
+def _word_diff_lines(old: str, new: str) -> Iterator[str]:
     """Yield one change: removed words struck out in red, new words in green."""
     before, after = _WORD.findall(old), _WORD.findall(new)
     if max(len(before), len(after)) > _MAX_DIFF_WORDS:
@@ -61,13 +61,13 @@ def _changed(old: str, new: str) -> Iterator[str]:
         if tag == "equal":
             pieces.append("".join(before[a_from:a_to]))
             continue
-        pieces.append(_styled("".join(before[a_from:a_to]), fg="red", strikethrough=True))
-        pieces.append(_styled("".join(after[b_from:b_to]), fg="green"))
+        pieces.append(_style_lines("".join(before[a_from:a_to]), fg="red", strikethrough=True))
+        pieces.append(_style_lines("".join(after[b_from:b_to]), fg="green"))
     if old or new:
         yield from "".join(pieces).split("\n")
 
 
-def _styled(text: str, *, fg: str, strikethrough: bool | None = None) -> str:
+def _style_lines(text: str, *, fg: str, strikethrough: bool | None = None) -> str:
     """Colour each line by itself: a pager forgets colours at a line's end."""
     lines = text.split("\n")
     return "\n".join(click.style(line, fg=fg, strikethrough=strikethrough) if line else "" for line in lines)

@@ -5,33 +5,36 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.work import ImportAccount, Omission
 
 _MAX_NAMES = 5
 
 
-def account_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str]:
+def import_report_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str]:
     """Yield a line on the texts if they have links or pictures, and one for each kind of omission."""
     if account is None:
         return
     parts = [
-        f"{count(alive + dead, word)}, {f'{alive:,} of them' if dead else 'all'} working"
-        for word, alive, dead in (
+        f"{count(working + broken, noun)}, {f'{working:,} of them' if broken else 'all'} working"
+        for noun, working, broken in (
             ("link", account.links, account.dead_links),
             ("picture", account.pictures, account.dead_pictures),
         )
-        if alive or dead
+        if working or broken
     ]
     if parts or (pages and account.pages):
         yield "; ".join((pages_and_files(account.pages, account.files, "page" if pages else "text"), *parts))
-    yield from map(_omitted, account.omissions)
+    yield from map(_describe_omission, account.omissions)
 
 
-def _omitted(one: Omission) -> str:
-    names = ", ".join(f'"{name}"' for name in one.names[:_MAX_NAMES])
-    if len(one.names) > _MAX_NAMES:
+def _describe_omission(omission: Omission) -> str:
+    names = ", ".join(f'"{name}"' for name in omission.names[:_MAX_NAMES])
+    if len(omission.names) > _MAX_NAMES:
         names += ", more with --json"
-    named = f" ({names})" if names else ""
-    return sanitized(f"{one.count:,} {one.what}{named}: {'; '.join(filter(None, (one.outcome, one.cure)))}")
+    names_text = f" ({names})" if names else ""
+    return sanitized(
+        f"{omission.count:,} {omission.what}{names_text}: "
+        f"{'; '.join(filter(None, (omission.outcome, omission.cure)))}"
+    )

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from pkn_cli.context import App
-from pkn_cli.output.advised import typed
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import print_person
-from pkn_cli.output.references import person_word
+from pkn_cli.output.references import person_argument
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import Request, Route
 
-PRINTS = "what your daemon now knows about the person."
+PRINTS_PERSON = "what your daemon now knows about the person."
 
 
-def change_standing(
+def run_person_action(
     app: App, route: Route[Request, Person], request: Request | None = None, *, undo: Iterable[str] = ()
 ) -> None:
     """Do `act` (a route of /v1/people) on a person, and print the result. `undo` names the commands that take
@@ -23,11 +23,11 @@ def change_standing(
     If the act ended a vouch, trust and vouch are added to `undo`: only a person you trust can have your
     vouch.
     """
-    now = app.answer(route, request)
-    print_person(now, key=False)
-    if now.vouch_withdrawn:
+    person = app.call_for_result(route, request)
+    print_person(person, show_key=False)
+    if person.vouch_withdrawn:
         app.note("you no longer vouch for them")
         undo = dict.fromkeys((*undo, "trust", "vouch"))
     if undo:
-        who = person_word(now.id, now.petname)
-        app.note("to undo it: " + ", then ".join(typed("{} {}", verb, who) for verb in undo))
+        reference = person_argument(person.id, person.petname)
+        app.note("to undo it: " + ", then ".join(typed("{} {}", verb, reference) for verb in undo))

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 
 import click
 
-from pkn_cli.folder_names import some_names
-from pkn_cli.output.advised import typed
+from pkn_cli.folder_names import abridge_names
 from pkn_cli.output.amounts import count
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.paths import short_path
+from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.work import FileNote, ImportSummary
 
 continue_option = click.option(
@@ -21,27 +21,27 @@ continue_option = click.option(
 )
 
 
-def ask_to_continue(planned: ImportSummary) -> bool:
-    files = planned.unconfirmed
-    names = some_names([short_path(one.path) for one in files])
-    click.echo(f"The team already has {_items(files)} for these files: {names}", err=True)
+def ask_to_continue(plan: ImportSummary) -> bool:
+    files = plan.unconfirmed
+    names = abridge_names([short_path(file.path) for file in files])
+    click.echo(f"The team already has {_describe_items(files)} for these files: {names}", err=True)
     return click.confirm("Continue these items with your files? If not, each gets a second copy.", err=True)
 
 
 def continued_lines(summary: ImportSummary) -> Iterator[str]:
     """Say which items the files continue, and which they would continue after a yes."""
     if summary.continued:
-        yield f"your files continue {_items(summary.continued)}; colleagues' edits stay"
+        yield f"your files continue {_describe_items(summary.continued)}; colleagues' edits stay"
     if summary.unconfirmed and summary.dry_run:
-        yield f"to continue {_items(summary.unconfirmed)} instead of adding copies, add --continue"
+        yield f"to continue {_describe_items(summary.unconfirmed)} instead of adding copies, add --continue"
     elif summary.unconfirmed:
         yield (
-            f"{_items(summary.unconfirmed)} got a second copy; to continue the first instead, "
+            f"{_describe_items(summary.unconfirmed)} got a second copy; to continue the first instead, "
             f"run {typed('retract --import')}, then import with --again --continue"
         )
-    for one in summary.cautions:
-        yield f"{short_path(one.path)}: {sanitized(one.note)}"
+    for caution in summary.cautions:
+        yield f"{short_path(caution.path)}: {sanitized(caution.note)}"
 
 
-def _items(files: Sequence[FileNote]) -> str:
-    return f"{count(len(files), 'item')} from {some_names(sorted({one.note for one in files}))}"
+def _describe_items(files: Sequence[FileNote]) -> str:
+    return f"{count(len(files), 'item')} from {abridge_names(sorted({file.note for file in files}))}"

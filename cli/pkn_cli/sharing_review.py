@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from pkn_cli.asking import confirm
 from pkn_cli.client import read
+from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.advised import typed
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.review import RESUME, REVIEW, ResumeRequest, Review
 from pkn_protocol.control.status import STATUS
 
-_KINDS = {
+_SECTIONS_BY_KIND = {
     "person": ("People you trust", "untrust PERSON"),
     "circle": ("Teams", "team remove TEAM PERSON"),
     "device": ("Your other machines, which get private items too", "device remove DEVICE"),
@@ -34,12 +34,12 @@ _MAX_REVIEW_ROUNDS = 10
 
 def review_sharing(app: App, *, yes: bool) -> None:
     """Show what waits, and resume sharing if the user agrees. A list that changes is shown again."""
-    for number in range(1, _MAX_REVIEW_ROUNDS + 1):
+    for attempt in range(1, _MAX_REVIEW_ROUNDS + 1):
         try:
             _review_once(app, yes=yes)
             return
         except Failure as failure:
-            if failure.code != ErrorCode.CONFLICT or number == _MAX_REVIEW_ROUNDS:
+            if failure.code != ErrorCode.CONFLICT or attempt == _MAX_REVIEW_ROUNDS:
                 raise
             app.note("the list has changed meanwhile, so here it is again")
 
@@ -49,7 +49,7 @@ def _review_once(app: App, *, yes: bool) -> None:
         reply = app.client.json(REVIEW)
     review = read(Review, reply)
     if review.waiting and not app.json:
-        _print(app, review)
+        _print_review(app, review)
         if not yes and can_ask():
             confirm("Resume sharing with all of this?", otherwise="sharing stays paused")
             yes = True
@@ -64,7 +64,7 @@ def _review_once(app: App, *, yes: bool) -> None:
         app.say("Sharing is resumed" if yes else f"To resume sharing: {typed('status --review --yes')}")
 
 
-def tell_of_pause(app: App) -> None:
+def print_sharing_paused(app: App) -> None:
     app.note(f"sharing is paused until you have checked it: {typed('status --review')}")
 
 
@@ -79,18 +79,18 @@ def confirm_old_trust(app: App) -> None:
         confirm("Go on with these readers?", otherwise="nothing was shared")
 
 
-def _print(app: App, review: Review) -> None:
-    app.advise(f"Sharing is paused because {review.cause}. Look for things that you had ended before.")
-    for kind, group in groupby(review.entries, key=lambda one: one.kind):
-        heading, command = _KINDS.get(kind, (sanitized(kind), ""))
+def _print_review(app: App, review: Review) -> None:
+    app.say_wrapped(f"Sharing is paused because {review.cause}. Look for things that you had ended before.")
+    for kind, group in groupby(review.entries, key=lambda entry: entry.kind):
+        heading, command = _SECTIONS_BY_KIND.get(kind, (sanitized(kind), ""))
         entries = list(group)
         app.say(f"\n{heading}:")
-        for one in entries:
-            app.say(f"  {sanitized(one.text)}")
-            for file in one.files:
-                app.say(sanitized(f"    {file.path.removeprefix(one.ref + '/')}, to {file.audience}"))
+        for entry in entries:
+            app.say(f"  {sanitized(entry.text)}")
+            for file in entry.files:
+                app.say(sanitized(f"    {file.path.removeprefix(entry.ref + '/')}, to {file.audience}"))
         if command:
             app.say(f"  → to change: {typed(command)}")
-        if any(one.files for one in entries):
+        if any(entry.files for entry in entries):
             app.say(f"  → to keep a file back: {typed('import FILE --to private')}")
     app.say()

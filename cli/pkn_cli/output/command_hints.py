@@ -10,42 +10,42 @@ import click
 
 from pkn_system.command_lines import Value, command_line
 
-_MAX_NOTED = 200
+_MAX_RECENT_COMMANDS = 200
 """A command is printed soon after it is written, and `pkn watch` may run for weeks."""
-_noted: deque[str] = deque(maxlen=_MAX_NOTED)
+_recent_commands: deque[str] = deque(maxlen=_MAX_RECENT_COMMANDS)
 # The daemon sets its commands in backticks. A quoted name may hold another one.
-_OF_DAEMON = re.compile(r"""`(?:'[^'`]*pkn'|[^\s`]*pkn|uv) (?>'[^']*'|"[^"]*"|[^`])*+`""")
+_DAEMON_COMMAND_PATTERN = re.compile(r"""`(?:'[^'`]*pkn'|[^\s`]*pkn|uv) (?>'[^']*'|"[^"]*"|[^`])*+`""")
 
 
 def typed(pattern: str, *values: Value) -> str:
     """Write a command of pkn for the home of the running command. `command_line` explains the pattern."""
-    return unbroken(f"{program()} {command_line(pattern, *values)}")
+    return mark_unbreakable(f"{program_prefix()} {command_line(pattern, *values)}")
 
 
 def shell_command(pattern: str, *values: Value) -> str:
     """Write a command of another program, or of pkn on another computer."""
-    return unbroken(command_line(pattern, *values))
+    return mark_unbreakable(command_line(pattern, *values))
 
 
-def program() -> str:
+def program_prefix() -> str:
     """Write how the user calls pkn for the home of the running command."""
     context = click.get_current_context(silent=True)
     home = context and context.find_root().params.get("home")
     return command_line("pkn --home {}", home) if home else "pkn"
 
 
-def commands_in(text: str) -> Iterator[tuple[int, int]]:
+def find_command_spans(text: str) -> Iterator[tuple[int, int]]:
     """Yield the start and end of each command in a message. They may overlap."""
-    for found in _OF_DAEMON.finditer(text):
-        yield found.span()
-    for command in _noted:
+    for match in _DAEMON_COMMAND_PATTERN.finditer(text):
+        yield match.span()
+    for command in _recent_commands:
         start = text.find(command)
         while start >= 0:
             yield start, start + len(command)
             start = text.find(command, start + 1)
 
 
-def unbroken(command: str) -> str:
+def mark_unbreakable(command: str) -> str:
     """Note a command whose words are quoted already, and return it."""
-    _noted.append(command)
+    _recent_commands.append(command)
     return command

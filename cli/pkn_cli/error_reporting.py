@@ -9,11 +9,11 @@ from contextlib import suppress
 
 import click
 
-from pkn_cli.failures import AlreadyTold, Exit, Failure, Interrupted
-from pkn_cli.output.advised import unbroken
-from pkn_cli.output.foreign import sanitized
+from pkn_cli.failures import Exit, Failure, Interrupted, ReportedFailure
+from pkn_cli.output.command_hints import mark_unbreakable
+from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
-from pkn_cli.output.wrapping import wrapped_for
+from pkn_cli.output.wrapping import wrap_for_stream
 
 
 def wants_json(arguments: Sequence[str]) -> bool:
@@ -26,28 +26,28 @@ def wants_json(arguments: Sequence[str]) -> bool:
     return False
 
 
-def run_reported(run: Callable[[], object], *, as_json: bool) -> int:
+def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
     """Run a command, report its errors, and return the exit status."""
     try:
-        _survive_narrow_encodings()
+        _replace_unencodable_chars()
         run()
         sys.stdout.flush()
-    except AlreadyTold as failure:
+    except ReportedFailure as failure:
         if not as_json:
-            tell(failure, as_json=False)
+            print_failure(failure, as_json=False)
         return failure.status
     except Interrupted as failure:
         _end_line()
-        tell(failure, as_json=as_json)
+        print_failure(failure, as_json=as_json)
         return failure.status
     except Failure as failure:
-        tell(failure, as_json=as_json)
+        print_failure(failure, as_json=as_json)
         return failure.status
     except click.UsageError as error:
-        tell(_usage(error), as_json=as_json)
+        print_failure(_usage_failure(error), as_json=as_json)
         return Exit.WRONG_USAGE
     except click.ClickException as error:
-        tell(Failure("failed", error.format_message()), as_json=as_json)
+        print_failure(Failure("failed", error.format_message()), as_json=as_json)
         return Exit.FAILED
     except (click.Abort, KeyboardInterrupt, EOFError):
         _end_line()
@@ -56,16 +56,16 @@ def run_reported(run: Callable[[], object], *, as_json: bool) -> int:
         _silence_stdout()
         return Exit.READER_GONE
     except OSError as error:
-        where = f"{os.fsdecode(error.filename)}: " if isinstance(error.filename, str | bytes) else ""
-        tell(Failure("system", f"{where}{error.strerror or error}"), as_json=as_json)
+        path_prefix = f"{os.fsdecode(error.filename)}: " if isinstance(error.filename, str | bytes) else ""
+        print_failure(Failure("system", f"{path_prefix}{error.strerror or error}"), as_json=as_json)
         return Exit.FAILED
     except Exception as error:
-        tell(_unexpected(error), as_json=as_json)
+        print_failure(_internal_failure(error), as_json=as_json)
         return Exit.FAILED
     return Exit.DONE
 
 
-def _usage(error: click.UsageError) -> Failure:
+def _usage_failure(error: click.UsageError) -> Failure:
     if isinstance(error, click.NoSuchOption) and error.ctx is not None:
         hidden = {
             flag
@@ -77,7 +77,7 @@ def _usage(error: click.UsageError) -> Failure:
         error = click.NoSuchOption(error.option_name, error.message, similar, error.ctx)
     message = error.format_message().rstrip(".")
     path = error.ctx.command_path if error.ctx is not None else "pkn"
-    hint = f"see {unbroken(f'{path} --help')}"
+    hint = f"see {mark_unbreakable(f'{path} --help')}"
     if isinstance(error, click.NoSuchCommand) and error.ctx and isinstance(error.ctx.command, click.Group):
         # click would answer `rename` with `remove`.
         message = error.message.rstrip(".")
@@ -94,17 +94,17 @@ def _takes_text(command: click.Command) -> bool:
     )
 
 
-def _unexpected(error: Exception) -> Failure:
+def _internal_failure(error: Exception) -> Failure:
     trace = error.__traceback__
     while trace is not None and trace.tb_next is not None:
         trace = trace.tb_next
-    place = "" if trace is None else f" at {trace.tb_frame.f_code.co_filename}:{trace.tb_lineno}"
+    location = "" if trace is None else f" at {trace.tb_frame.f_code.co_filename}:{trace.tb_lineno}"
     return Failure(
-        "internal", f"pkn failed: {type(error).__name__}: {error}{place}", "please report this line"
+        "internal", f"pkn failed: {type(error).__name__}: {error}{location}", "please report this line"
     )
 
 
-def tell(failure: Failure, *, as_json: bool, about: str = "") -> None:
+def print_failure(failure: Failure, *, as_json: bool, about: str = "") -> None:
     """Print a failure on stderr. `about` names the file or item that it concerns, if there are several."""
     if as_json:
         import json
@@ -117,29 +117,29 @@ def tell(failure: Failure, *, as_json: bool, about: str = "") -> None:
         }
         if failure.candidates:
             body["candidates"] = [candidate._asdict() for candidate in failure.candidates]
-        _write(json.dumps({"error": body}))
+        _write_stderr(json.dumps({"error": body}))
         return
-    joint = " " if failure.message.endswith("?") else "; "
+    separator = " " if failure.message.endswith("?") else "; "
     # The message may already contain the path.
-    named = f"{about}: " if about and about not in failure.message else ""
-    line = f"pkn: {named}{failure.message}{joint if failure.hint else ''}{failure.hint}"
-    _write(wrapped_for(sys.stderr, sanitized(line)))
+    prefix = f"{about}: " if about and about not in failure.message else ""
+    line = f"pkn: {prefix}{failure.message}{separator if failure.hint else ''}{failure.hint}"
+    _write_stderr(wrap_for_stream(sys.stderr, sanitized(line)))
     for ref, label in failure.candidates:
-        _write(f"  {sanitized(ref)}  {sanitized(label)}")
+        _write_stderr(f"  {sanitized(ref)}  {sanitized(label)}")
 
 
 def _end_line() -> None:
     """Start a new line after the `^C` that the terminal printed."""
     if is_terminal(sys.stderr):
-        _write("")
+        _write_stderr("")
 
 
-def _write(line: str) -> None:
+def _write_stderr(line: str) -> None:
     with suppress(BrokenPipeError):
         click.echo(line, err=True)
 
 
-def _survive_narrow_encodings() -> None:
+def _replace_unencodable_chars() -> None:
     """Print `?` for characters that the terminal cannot show, instead of failing."""
     for stream in (sys.stdout, sys.stderr):
         reconfigure = getattr(stream, "reconfigure", None)

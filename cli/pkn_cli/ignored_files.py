@@ -1,0 +1,45 @@
+"""Questions about files that an import leaves out: one for each secret, and one for each kind of clutter."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+
+import click
+
+from pkn_cli.output.amounts import count
+from pkn_cli.output.safe_text import sanitized
+from pkn_protocol.control.work import IgnoredFile
+
+
+def choose_ignored_files(
+    list_ignored: Callable[[tuple[str, ...]], Iterable[IgnoredFile]], format_path: Callable[[str], str]
+) -> tuple[str, ...]:
+    """Ask until there are no new files to ask about, since a chosen folder may have secrets in it.
+
+    `list_ignored` lists what is left out while the given paths are included. Returns the paths to include.
+    """
+    included: list[str] = []
+    asked_paths = set[str]()
+    while new_files := [file for file in list_ignored(tuple(included)) if file.path not in asked_paths]:
+        asked_paths |= {file.path for file in new_files}
+        by_reason = defaultdict[str, list[str]](list)
+        for file in new_files:
+            if file.secret:
+                if _ask_yes_no(f"Import {format_path(file.path)} ({sanitized(file.note)})?"):
+                    included.append(file.path)
+            else:
+                by_reason[file.note].append(file.path)
+        for reason, paths in by_reason.items():
+            description = (
+                format_path(paths[0])
+                if len(paths) == 1
+                else f"{count(len(paths), 'path')} like {format_path(paths[0])}"
+            )
+            if _ask_yes_no(f"Import {description} ({sanitized(reason)})?"):
+                included += paths
+    return tuple(included)
+
+
+def _ask_yes_no(question: str) -> bool:
+    return click.confirm(question, err=True)

@@ -1,0 +1,123 @@
+"""Retraction of several items after one question, which says who has them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from pkn_cli.client import JsonObject, read
+from pkn_cli.context import App
+from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import claimed_name, item_ref
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import clip, prose_width
+from pkn_cli.work import run_with_progress
+from pkn_protocol.control.losses import INSIDE_WORDS, WordHit
+from pkn_protocol.control.work import (
+    RETRACT_ALL,
+    AttachmentOutcome,
+    FormerReader,
+    RetractRequest,
+    RetractSummary,
+)
+
+_MAX_TITLES = 5
+
+
+def plan_retraction(app: App, request: RetractRequest) -> RetractSummary:
+    """Ask the daemon which items a request means, without retracting them."""
+    dry_request = replace(request, dry_run=True)
+    return read(RetractSummary, run_with_progress(app, RETRACT_ALL, dry_request, "finding the items"))
+
+
+def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
+    """Name a few of the items, one a line, and say who has them."""
+    listed_count = len(plan.items) if len(plan.items) <= _MAX_TITLES + 1 else _MAX_TITLES
+    if any(item.hits for item in plan.items):
+        listed_count = len(plan.items)
+        yield from erased_word_lines(plan)
+    else:
+        yield from (clip(f"  {title_of(item.title)}", prose_width()) for item in plan.items[:listed_count])
+    if more := len(plan.items) - listed_count:
+        yield f"  and {count(more, 'other')}"
+    yield f"{count(len(plan.items), 'item')}: {', '.join(_audience_counts(plan))}"
+    for note, number in Counter(note for item in plan.items for note in item.notes).items():
+        yield sanitized(note if len(plan.items) == 1 else f"{count(number, 'item')}: {note}")
+    yield from map(sanitized, plan.warnings)
+    yield from attachment_lines(plan.attachments)
+
+
+def erased_word_lines(summary: RetractSummary) -> Iterator[str]:
+    """Show the erased words in their lines, then those that stay."""
+    for item in summary.items:
+        if item.hits:
+            yield f"  {title_of(item.title)} ({sanitized(item.audience)})"
+            yield from map(_hit_line, item.hits)
+    inside_word_pages = [page for page in summary.left if page.reason == INSIDE_WORDS]
+    for remaining in summary.left:
+        if remaining.reason != INSIDE_WORDS:
+            yield f"  not erased: {title_of(remaining.title)} ({sanitized(remaining.audience)})"
+            yield from map(_hit_line, remaining.hits)
+    if inside_word_pages:
+        yield "  not erased without --inside-words, such as:"
+        yield from map(_hit_line, [hit for page in inside_word_pages for hit in page.hits][:_MAX_TITLES])
+
+
+def _hit_line(hit: WordHit) -> str:
+    passage = sanitized(f"{hit.before}{hit.words}{hit.after}", prose=True)
+    return f"    {sanitized(hit.place)}: {passage}"
+
+
+def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
+    """Say what becomes of attachments; of many with one outcome, name a few."""
+    for note in dict.fromkeys(attachment.note for attachment in attachments):
+        same_outcome = [attachment for attachment in attachments if attachment.note == note]
+        for attachment in same_outcome[:_MAX_TITLES]:
+            yield f"attachment {item_ref(attachment.id)} {title_of(attachment.title)!r} {sanitized(note)}"
+        if len(same_outcome) > _MAX_TITLES:
+            yield f"and {len(same_outcome) - _MAX_TITLES} more like this"
+
+
+def _audience_counts(plan: RetractSummary) -> Iterator[str]:
+    """Count the items for everybody, for trusted people and for the user alone."""
+    for audience, number in sorted(Counter(item.audience for item in plan.items).items()):
+        if audience == "trusted":
+            people = count(plan.readers, "trusted person", "trusted people") if plan.readers else "nobody yet"
+            yield f"{number} shared with {people}"
+        elif audience.startswith("did:key:"):
+            yield f"{number} sent to the author of a sealed item"
+        else:
+            yield f"{number} {sanitized(audience)}"
+
+
+def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
+    """Say who may keep a retracted text."""
+    for reachable, message in (
+        (True, "former readers keep their copy until a current pkn of theirs connects to you or a reader"),
+        (False, "the retraction does not reach these people, who keep their copy"),
+    ):
+        names = [
+            claimed_name(reader.name) if reader.claimed else sanitized(reader.name)
+            for reader in readers
+            if reader.reachable is reachable
+        ]
+        if names:
+            app.note(f"{message}: {', '.join(names)}")
+
+
+def print_trashed_items(app: App, items: list[str], *, is_erased: bool = False) -> None:
+    for item in items:
+        app.say(f"{item_ref(item)}  put into the trash")
+    if items:
+        refs = [item_ref(item) for item in items]
+        app.note(f"to bring it back: {typed('trash restore {}', refs)}")
+        if not is_erased:
+            app.note(f"to erase it: {typed('erase {}', refs)}")
+
+
+def retract_items(app: App, request: RetractRequest) -> JsonObject:
+    """Retract the items with a status line, and return the summary."""
+    return run_with_progress(app, RETRACT_ALL, request, "retracting")
