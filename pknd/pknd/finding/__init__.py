@@ -1,4 +1,4 @@
-"""Finding knowledge: search, far copies, news, and questions that are passed on.
+"""The finding subsystem: search, cached copies of remote items, news, and forwarded questions.
 
 A newcomer should start with `search/service.py`.
 """

@@ -1,4 +1,4 @@
-"""Wiring of search, far copies, news and questions."""
+"""Construction of the services for search, cached copies, news and questions."""
 
 from __future__ import annotations
 
@@ -38,6 +38,8 @@ from pknd.storage.wiring import StorageWing
 
 
 class FindingWing:
+    """The subsystem that creates and owns the services for search, cached copies, news and questions."""
+
     def __init__(
         self, storage: StorageWing, social: SocialWing, network: NetworkWing, library: LibraryWing
     ) -> None:
@@ -46,7 +48,7 @@ class FindingWing:
         publisher, items, remarks = library.publisher, library.items, library.remarks
         holders = library.holders
         self._network = network
-        # Reading a long document for the index takes seconds, for which no other file has to wait.
+        # Indexing a long document takes seconds. It has its own reader, so that no other file waits.
         self.index_media_reader = MediaReader()
         self.copies = copies = Copies(env, people, channel, sync, fetcher)
         fetcher.fetch_via_friend = copies.fetch_via_go_between
@@ -114,6 +116,7 @@ class FindingWing:
         await asyncio.to_thread(self.index_media_reader.close)
 
     def _fetch_shared_items(self, result: IngestResult, connection: Connection | None) -> None:
+        """Start fetching the missing items that newly received shares point to."""
         item_ids = {record.item_id for record in result.unsealed if record.kind == "share"}
         if connection is not None and item_ids:
             self._network.background_writes.begin(self.copies.fetch_shared(connection.peer.author, item_ids))

@@ -1,4 +1,4 @@
-"""Answers to peers' requests for records, where they concern other people's public items."""
+"""Answers to peers' requests for records, including other people's public items that this device proxies."""
 
 from __future__ import annotations
 
@@ -33,14 +33,17 @@ from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _MAX_RELAYED_PER_HOUR = 3600
-"""Requests of one person that this machine passes on. A page with its pictures may take dozens."""
+"""Hourly limit on the requests relayed for one person. A page with its pictures may take dozens."""
 _MAX_ASKERS = 1024
 _MAX_LINKED_ITEMS = 128
 _MAX_REPLY_BLOCKS = 512
 
 
 class GoBetween:
-    """`charge_bytes` counts bytes against the day's limit for relaying, and tells whether they fit."""
+    """Proxy that answers peers' requests for records, and fetches other people's public items for them.
+
+    `charge_bytes` counts bytes against the daily limit for relaying, and tells whether they fit.
+    """
 
     def __init__(
         self,
@@ -58,6 +61,7 @@ class GoBetween:
         self._rate_limits = LRUCache[AuthorId, TokenBucket](_MAX_ASKERS)
 
     async def answer_fetch(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
+        """Yield the replies to a peer's request for records, relaying it if it has `through`."""
         asker = connection.peer.author
         if fetch.through is not None:
             yield await self._answer_relayed_fetch(asker, fetch.ids[0], fetch.through)
@@ -69,7 +73,11 @@ class GoBetween:
     def _amend_blocks(
         self, asker: AuthorId, with_devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
     ) -> list[bytes]:
-        """Add a forwarded hit or an author's name for a friend. Keep copies and leads from others."""
+        """Adjust the blocks that sync would send for the record `cid`.
+
+        A friend also gets a forwarded search hit, or the author's name. Other peers get neither cached copies
+        nor the records of leads.
+        """
         if blocks and self._would_reveal_lead(db, asker, decode_stored(blocks[-1])):
             return []
         view, stored = self._people.view, get_record(db, cid) if blocks else None
@@ -90,7 +98,7 @@ class GoBetween:
         return blocks
 
     def _would_reveal_lead(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
-        """Tell whether a record would show a stranger whom the user's partners know."""
+        """Tell whether sending a record would reveal to a stranger whom the user's partners know."""
         view, author = self._people.view, record.author
         if asker in view.neighbours or asker == author:
             return False
@@ -98,6 +106,7 @@ class GoBetween:
         return is_lead and not is_shared(db, record.item_id, in_public=True)
 
     async def _answer_relayed_fetch(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
+        """Answer a relayed request, first fetching the item's state or content if the asker may have that."""
         read, next_hop = self._env.store.read, replace(through, steps=through.steps - 1)
         refusal = (
             "stranger"
@@ -130,13 +139,14 @@ class GoBetween:
         return await read(lambda db: self._build_reply(db, asker, cid, through))
 
     def _admit_request(self, asker: AuthorId) -> bool:
+        """Count a request against the asker's hourly limit, and tell whether it is allowed."""
         now = self._env.monotonic()
         return self._rate_limits.setdefault(
             asker, TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
         ).try_consume(1, now)
 
     async def _fetch_content_for(self, asker: AuthorId, version: StoredRecord, next_hop: m.Through) -> str:
-        """Fetch a content for a peer, and return the value of `lacks`."""
+        """Fetch a version's content for a peer. Return the reply's `lacks`, which is "nothing" on success."""
         payload = body_of(version.record).payload if version.record.is_item else None
         if payload is None or await self._env.store.read(lambda db: is_complete(db, version.rowid)):
             return "nothing"
@@ -161,6 +171,7 @@ class GoBetween:
     def _records_for_asker(
         self, db: sqlite3.Connection, asker: AuthorId, item: Cid, *, full_state: bool = False
     ) -> list[Record]:
+        """List the records of a public item that `asker` may receive."""
         view = self._people.view
         if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
             return []
@@ -176,7 +187,7 @@ class GoBetween:
     def _build_reply(
         self, db: sqlite3.Connection, asker: AuthorId, cid: Cid, through: m.Through
     ) -> m.Records:
-        """Give an item and those that it links, as far as one message holds them."""
+        """Build a reply with an item and the items that it links to, as many as fit into one message."""
         item = through.item
         if not (records := self._records_for_asker(db, asker, item, full_state=through.whole)):
             return m.Records((), (cid,))

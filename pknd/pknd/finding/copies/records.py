@@ -1,6 +1,7 @@
-"""The records that stand for a public item at a go-between: choosing them, and storing them.
+"""Selection and storage of the records that make up a cached copy of a public item.
 
-Only the current state passes. So a long history costs nothing, and erased words leave with their version.
+A go-between passes on only the current state. So a long history costs nothing, and erased words leave with
+their version.
 """
 
 from __future__ import annotations
@@ -47,16 +48,16 @@ from pknd.storage.store.social.leads import is_hidden_lead
 
 _SELECT_PUBLIC = "SELECT block FROM record WHERE +wire AND +scope = x'' AND"
 _MAX_RECORDS_PER_KIND = 32
-"""Twice the devices that a person can have at a time."""
+"""Limit on the records of one kind in a reply: twice the devices that a person can have at a time."""
 _ITEM_STATUS_KINDS = ("retraction", "place")
 _MAX_HEADS, _MAX_BASES, _MAX_COMMENTS, _MAX_COMMENTS_BYTES = 16, 32, 100, 64 * 1024
 """Bounds of an item's state. They leave room for its pictures in one message."""
 _CONFIRMATION_SLACK_MS = 600_000
-"""A confirmation within this time is not written. Each write makes open browsers ask again."""
+"""A confirmation this soon after the last is not stored, since each write makes open browsers ask again."""
 
 
 class CopySource(NamedTuple):
-    """The machine that gave an item, and the time at which the item was known to be current."""
+    """The peer that supplied a copy of an item, and the time at which the item was known to be current."""
 
     supplier: AuthorId
     device: DeviceId
@@ -64,18 +65,21 @@ class CopySource(NamedTuple):
     is_trusted: bool
     """The peer that sent the records is a colleague, or within the horizon."""
     has_full_state: bool = False
-    """A trusted peer gave the item's whole state."""
+    """A trusted peer sent the item's full state."""
     is_opened: bool = False
 
 
 def is_synced(db: sqlite3.Connection, version: Record, view: PeopleView) -> bool:
-    """Tell whether sync keeps an item current. A neighbour's edit of a far page does not make it so."""
+    """Tell whether sync keeps an item current. A neighbour's edit of a remote page is not enough for that."""
     owner = owner_of(db, version.item_id) or (None if version.kind == "page" else version.author)
     return owner in view.neighbours
 
 
 def copy_for_lead_item(db: sqlite3.Connection, version: Record, view: PeopleView, now: int) -> Copy | None:
-    """Describe a lead's item as an unopened copy. The first reply of a partner then names the device."""
+    """Describe an item by a lead as an unopened copy. Return None for other items.
+
+    The copy's device stays empty until the first reply of a partner names it.
+    """
     partners = view.leads.get(version.author)
     if not partners or version.audience or is_synced(db, version, view):
         return None
@@ -83,7 +87,10 @@ def copy_for_lead_item(db: sqlite3.Connection, version: Record, view: PeopleView
 
 
 def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId]) -> list[Record]:
-    """List a public item's current version, trash and retraction, if it is a copy or by one of `authors`."""
+    """List a public item's current version, and its trash and retraction records.
+
+    The item must be a cached copy that has not lapsed, or be by one of `authors`.
+    """
     current_head, copy = current_version(db, item), copy_of(db, item)
     main_version = current_head.record if current_head and current_head.head else redirect_notice_of(db, item)
     if main_version and (
@@ -100,7 +107,7 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
 def state_records(
     db: sqlite3.Connection, main_version: Record, authors: Collection[AuthorId]
 ) -> list[Record]:
-    """List the heads, comments and merge bases that go with an item's leading version."""
+    """List the heads, comments and merge bases to send together with an item's `main_version`."""
     item, copy = main_version.item_id, copy_of(db, main_version.item_id)
 
     def load_sendable(ids: Collection[Cid]) -> list[Record]:
@@ -121,7 +128,7 @@ def state_records(
         )
         if len(between) <= _MAX_BASES:
             bases = load_sendable(history.in_order(between, history.sort_key)[::-1]) + bases
-    # Behind a gap, an old version would pass for a head.
+    # If the versions between were missing, the receiver would take an old version for a head.
     ancestors = VersionHistory(heads + bases).ancestors_of(head_ids)
     commenters = (
         authors if main_version.kind == "question" else set(writers_of(db, item)).intersection(authors)
@@ -140,7 +147,7 @@ def state_records(
 
 
 def author_blocks(db: sqlite3.Connection, author: AuthorId, *, with_profile: bool) -> list[bytes]:
-    """List an author's devices and their removals, and if `with_profile` the profile."""
+    """List the encoded records of an author's devices and their removals, and optionally the profile."""
     rows = db.execute(
         f"{_SELECT_PUBLIC} (id IN (SELECT record FROM device WHERE author = ?1 LIMIT ?2)"  # noqa: S608
         " OR rowid IN (SELECT record FROM device_retraction WHERE author = ?1 LIMIT ?2))",
@@ -153,7 +160,7 @@ def author_blocks(db: sqlite3.Connection, author: AuthorId, *, with_profile: boo
 def select_relevant_records(
     records: Sequence[Record], item: Cid, known_version: Record | None, source: CopySource
 ) -> list[Record]:
-    """Keep those records of a reply that belong to the item, to the items that it links, or to their authors.
+    """Select the records of a reply that belong to the item, to its linked items, or to their authors.
 
     Anybody may write a public page's next version, but only a trusted supplier can say that it counts.
     """
@@ -191,7 +198,7 @@ def select_relevant_records(
 def store_stranger_records(
     db: sqlite3.Connection, records: Sequence[Record], view: PeopleView, now: int
 ) -> None:
-    """Store verified records that sync does not bring, within a stranger's caps."""
+    """Store verified records that sync does not bring, within the storage limits for strangers."""
 
     def caps_for(author: AuthorId) -> Caps:
         if author in view.known_people:
@@ -213,7 +220,7 @@ def store_stranger_records(
 def is_worth_storing(
     db: sqlite3.Connection, item: Cid, records: Sequence[Record], source: CopySource, view: PeopleView
 ) -> bool:
-    """Tell whether a supplier's records are worth a write."""
+    """Tell whether a supplier's records would change enough to be worth a write to the store."""
     copy, state = copy_of(db, item), _select_item_state(records, item)
     if any(
         get_wire_record(db, record.id) is None
@@ -260,6 +267,10 @@ def store_copies(
 def _store_copy(
     db: sqlite3.Connection, state: Sequence[Record], source: CopySource, view: PeopleView, now: int
 ) -> None:
+    """Store the supplied state of one item, and remove the records that it supersedes.
+
+    A state is ignored if it is older than the stored one, or names another author without the right to do so.
+    """
     main_version, item, supplied_ids = state[0], state[0].item_id, {record.id for record in state}
     old_versions, copy = stored_versions(db, item), copy_of(db, item)
     trusted_copy = copy if copy and copy.supplier in view.neighbours else None
@@ -322,7 +333,7 @@ def _store_copy(
 
 
 def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
-    """Pick an item's versions, and then its comments. Without a version there is no state."""
+    """Select an item's versions from `records`, followed by its comments. Return [] if it has no version."""
     item_versions = [record for record in records if record.is_item and record.item_id == item]
     return item_versions and item_versions + [
         record for record in records if (record.kind, record.item) == ("comment", item)
@@ -330,10 +341,12 @@ def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
 
 
 def _pack_far_ids(records: Sequence[Record], view: PeopleView) -> bytes:
+    """Concatenate the sorted ids of the records whose authors are not near, as `Copy.records` stores them."""
     return b"".join(sorted({record.id for record in records if record.author not in view.trust_network}))
 
 
 def _far_supplied_records(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[StoredRecord]:
+    """List an item's supplied records whose authors are not the user's neighbours."""
     return [stored for stored in supplied_records(db, item) if stored.record.author not in view.neighbours]
 
 
@@ -348,7 +361,10 @@ def _reports_retraction(records: Sequence[Record], item: Cid) -> bool:
 def _records_to_erase(
     db: sqlite3.Connection, item: Cid, source: CopySource, view: PeopleView
 ) -> list[StoredRecord]:
-    """List the records that go on a supplier's word. Without the first version, no owner is proven."""
+    """List the records to erase when a trusted supplier reports that an item is retracted.
+
+    The supplier's word has to do, because without the first version no owner is proven.
+    """
     spared_authors = (view.known_people - {source.supplier}) | {view.me}
     pages = [
         version

@@ -1,4 +1,4 @@
-"""Opening of public items through a go-between, and keeping their copies current (SPEC, Queries, Opening)."""
+"""Fetching and refreshing of cached copies of public items through a proxy (SPEC, Queries, Opening)."""
 
 from __future__ import annotations
 
@@ -57,18 +57,18 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
 
 MAX_RELAYED_BYTES = 32 * 1024 * 1024
-"""The largest content that a go-between fetches for somebody."""
+"""Size of the largest content that a go-between fetches for a peer."""
 CONTENT_TIMEOUT_SECONDS, _RECORD_TIMEOUT_SECONDS = 20.0, 1.0
-"""Patience for each step of the way."""
+"""Timeouts for each hop of a relayed request."""
 _UNRESPONSIVE_SECONDS = 45.0
-"""A peer that did not answer delays no reading for this long. By then pings have ended a dead connection."""
+"""Time for which a peer that did not answer is skipped. By then pings have ended a dead connection."""
 _MAX_CONCURRENT_REQUESTS = 2
-"""Requests of each kind on a connection. Queries share its eight places."""
+"""Limit per connection, for records and for contents each. Queries share the connection's eight slots."""
 _REFRESH_SECONDS, _MAX_COPIES_PER_ROUND = 3600.0, 50
 _MAX_ASKED_PEERS = 3
-"""People who are asked for one item, in turn."""
+"""Number of peers that are asked for one item, one after another."""
 _MAX_LINKS_PER_READ, _MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS = 16, 4096, 600.0
-"""Missing links that one reading asks for. A dead one delays no further reading for this long."""
+"""Limits on fetching the missing link targets of an item that is read. A dead link is not retried sooner."""
 _FAILURE_MESSAGES = {
     "away": "{} could not get it, since no computer that has it is connected there",
     "limit": "{} passes on no more contents today",
@@ -79,7 +79,10 @@ _FAILURE_MESSAGES = {
 
 
 class Copies:
-    """The asking side. It asks one peer at a time, so that few learn what is read."""
+    """Service that fetches remote public items from peers, and keeps their cached copies current.
+
+    It asks one peer at a time, so that few peers learn what the user reads.
+    """
 
     def __init__(
         self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
@@ -96,7 +99,11 @@ class Copies:
     async def open_item(
         self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
     ) -> None:
-        """Store the result or linked item that a reference names. If it `is_read`, bring it up to date."""
+        """Store a copy of the search result or linked item that `ref` names.
+
+        With `is_read`, also bring it up to date and fetch the missing items that it links to. With
+        `is_local`, ask no peer.
+        """
         # The route itself tells the user what is wrong with the reference.
         low = high = b""
         with suppress(DomainError):
@@ -158,19 +165,20 @@ class Copies:
                 await self._people.refresh()
 
     async def store_hit(self, hit: HitSource) -> None:
+        """Store the records of a search hit as a cached copy."""
         source = CopySource(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
         await self._store_records(hit.record.item_id, [*hit.author_records, hit.record], source)
 
     async def refresh_copy(
         self, item: Cid, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> None:
-        """Ask for the present state of a held item, unless sync keeps it current."""
+        """Ask peers for the current state of a stored item, unless sync keeps it current."""
         if plan := await self._env.store.read(partial(plan_update, item=item, view=self._people.view)):
             people = tuple(person for person in plan.people if person != asker)
             await self._fetch_state(plan._replace(people=people), steps)
 
     async def fetch_shared(self, sender: AuthorId, items: Collection[Cid]) -> None:
-        """Ask the person who has sent shares of some items for those that are missing."""
+        """Fetch missing shared items from the person who has just sent shares of `items`."""
         async with self._shares_lock:
             missing = await self._env.store.read(partial(plan_missing_shares, shared_items=items))
             for share in missing[:_MAX_COPIES_PER_ROUND]:
@@ -179,7 +187,7 @@ class Copies:
     async def request_content(
         self, record: Record, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> m.Records | None:
-        """Have the next peer on the way to a version's author fetch its content. None if none answers."""
+        """Ask the next peer towards a version's author to fetch its content. Return None if none answers."""
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
         if (connection := self._choose_next_hop(record, copy, asker)) is None or steps < 1:
             return None
@@ -187,7 +195,11 @@ class Copies:
         return await self._request_records(connection, record.id, through, steps * CONTENT_TIMEOUT_SECONDS)
 
     async def fetch_via_go_between(self, record: Record) -> str | None:
-        """Have a go-between fetch a content. Return None if it has it now, or else any reason to tell."""
+        """Ask a go-between to fetch a version's content, so that this device can download it from there.
+
+        Return None if the go-between has the content now. Otherwise return a reason for the user, which may
+        be empty.
+        """
         view, payload = self._people.view, body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
         if (connection := self._choose_next_hop(record, copy, None)) is None:
@@ -207,7 +219,7 @@ class Copies:
         ).format(name)
 
     async def run(self) -> None:
-        """Have copies and shared items confirmed when their supplier connects, and every hour."""
+        """Refresh copies and shared items when their supplier connects, and every hour."""
         wakeup, handled_connections = self._env.store.changes.wakeup(Topic.CONNECTIONS), WeakSet[Connection]()
         last_asked_at, next_round_at = dict[Cid, float](), 0.0
         while True:
@@ -231,7 +243,7 @@ class Copies:
             await wakeup.wait(next_round_at - self._env.monotonic())
 
     async def _confirm_copy(self, plan: FetchPlan) -> None:
-        """Update a copy, or fetch a shared item. One that the user could read offline stays so."""
+        """Refresh a copy, or fetch a shared item. An item that was readable offline stays readable."""
         read, item = self._env.store.read, plan.item
         if (old_version := await read(partial(current_version, item=item))) is None:
             await self._fetch_state(plan, is_opened=True, long_timeout=True)
@@ -254,7 +266,7 @@ class Copies:
         ids = (*wording.merged, *wording.awaited) if was_readable else ()
         for new_version in await read(partial(load_versions, ids=ids)):
             if (payload := body_of(new_version.record).payload) and payload.size <= MAX_RELAYED_BYTES:
-                # Without room, the next reading says so.
+                # If the disk has no room, the user is told at the next reading.
                 with suppress(DomainError):
                     await self._fetcher.fetch(new_version, CONTENT_TIMEOUT_SECONDS)
 
@@ -266,7 +278,7 @@ class Copies:
         is_opened: bool = False,
         long_timeout: bool = False,
     ) -> None:
-        """Ask people in turn for an item's state, and store the first reply that has any of it."""
+        """Ask peers in turn for an item's state, and store the first reply with relevant records."""
         item, view = plan.item, self._people.view
         stored, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
         timeout_s = steps * (CONTENT_TIMEOUT_SECONDS if long_timeout else _RECORD_TIMEOUT_SECONDS)
@@ -303,6 +315,7 @@ class Copies:
     async def _request_records(
         self, connection: Connection, version: Cid, through: m.Through | None, timeout_s: float
     ) -> m.Records | None:
+        """Send one request, and join the parts of its reply. Return None if the peer does not answer."""
         slots = self._request_slots.setdefault(
             connection, [asyncio.Semaphore(_MAX_CONCURRENT_REQUESTS) for _ in range(2)]
         )
@@ -317,7 +330,7 @@ class Copies:
         return replace(parts[0], blocks=tuple(blocks)) if parts else None
 
     def _connections_to(self, people: Sequence[AuthorId], copy: Copy | None = None) -> list[Connection]:
-        """List the connections to some people in their order, the device that gave a copy first."""
+        """List the connections to `people` in their order, preferring the device that supplied `copy`."""
         connections = [
             connection
             for connection in self._network.connections.values()
@@ -334,7 +347,11 @@ class Copies:
     def _choose_next_hop(
         self, record: Record, copy: Copy | None, asker: AuthorId | None
     ) -> Connection | None:
-        """Choose the author, the supplier, a partner who named the author, or a friend who syncs them."""
+        """Choose the connection on which to ask for a record's content.
+
+        The preference is the author, the supplier, a partner who named the author, and then a friend who
+        syncs the author.
+        """
         view, author = self._people.view, record.author
         preferred = [
             author,

@@ -1,4 +1,4 @@
-"""The people who may be asked for a far item. Each has named it, or it was shared in public."""
+"""Choice of the peers to ask for a remote item. Each has named the item, or it was shared in public."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ _FROM_COMMENT_LINKS = (
 )
 _IS_STORED_OR_DELETED = "SELECT 1 FROM record WHERE id = ?1 UNION ALL SELECT 1 FROM retracted WHERE item = ?1"
 _MAX_TEXTS = 200
-"""Texts that are read for their links, or shares for their items."""
+"""Limit on the texts that are read for their links, and on the shares that are read for their items."""
 
 
 class FetchPlan(NamedTuple):
-    """An item, the version that is known of it, and the people to ask in order."""
+    """An item to fetch, its known version, and the people to ask in order."""
 
     item: Cid
     version: Cid
@@ -34,7 +34,7 @@ class FetchPlan(NamedTuple):
 
 
 def plan_update(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPlan | None:
-    """Find the people who can update a held item. None if sync does that."""
+    """Plan whom to ask for a stored public item's current state. Return None if sync keeps it current."""
     stored = current_version(db, item)
     if stored is None or stored.record.audience or is_synced(db, stored.record, view):
         return None
@@ -47,7 +47,10 @@ def plan_update(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPla
 
 
 def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: object) -> list[FetchPlan]:
-    """List known people's shares of far items, the newest first."""
+    """Plan the fetches of remote items that known people shared, the newest share first.
+
+    `condition` is an SQL test of the share's row, with `values` as its parameters.
+    """
     rows = db.execute(
         f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN} AND {condition}"  # noqa: S608
         " AND NOT EXISTS (SELECT 1 FROM record AS held WHERE held.item = record.item"
@@ -62,7 +65,10 @@ def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: obj
 
 
 def plan_missing_shares(db: sqlite3.Connection, shared_items: Collection[Cid]) -> list[FetchPlan]:
-    """List the missing items to ask a sender of shares for. Others' sealed shares must stay secret."""
+    """Plan the fetches of missing items from a peer that has just sent shares of `shared_items`.
+
+    Of all other shares only the public ones count, since sealed shares must stay secret.
+    """
     shares = [share for item in shared_items for share in plan_shared_items(db, "item = ?", item)]
     if shares:
         # This reads all shares, so a share of a near item must not cause it.
@@ -71,14 +77,14 @@ def plan_missing_shares(db: sqlite3.Connection, shared_items: Collection[Cid]) -
 
 
 def plan_refreshes(db: sqlite3.Connection, people: set[AuthorId]) -> tuple[list[FetchPlan], list[FetchPlan]]:
-    """List the copies that some people supplied or wrote, and the items that they shared."""
+    """Return fetch plans for the copies that `people` supplied or wrote, and for the items they shared."""
     shares = {share.item: share for person in people for share in plan_shared_items(db, "author = ?", person)}
     items = [copy.item for copy in all_copies(db) if people & {copy.supplier, copy.author}]
     return [FetchPlan(item, item, ()) for item in items if item not in shares], list(shares.values())
 
 
 def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPlan:
-    """Find the people whose texts link to a missing item."""
+    """Plan the fetch of a missing item from the people who wrote or supplied texts that link to it."""
     rows = db.execute(
         "SELECT block FROM link CROSS JOIN record ON record.rowid = link.record WHERE target = ?1 AND shown"  # noqa: S608
         f" UNION ALL SELECT block {_FROM_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
@@ -88,7 +94,7 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
 
 
 def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[FetchPlan]:
-    """List the missing items that an item's text and comments link."""
+    """Plan the fetches of the missing items that an item's text and comments link to."""
     heads = [head.record for head in load_versions(db, state_of(db, item).heads)]
     rows = db.execute(f"SELECT named, id {_FROM_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MAX_TEXTS))
     links = dict(rows.fetchall()) | {cid: head.id for head in heads for cid in body_of(head).links}
@@ -103,7 +109,7 @@ def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> l
 def _find_suppliers(
     db: sqlite3.Connection, texts: Iterable[Record], view: PeopleView
 ) -> tuple[AuthorId, ...]:
-    """List the neighbours who wrote or supplied some texts."""
+    """List the neighbours who wrote or supplied any of `texts`."""
     people = (
         copy.supplier if (copy := copy_of(db, text.item_id)) and copy.covers(text) else text.author
         for text in texts

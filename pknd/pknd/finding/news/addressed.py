@@ -67,7 +67,7 @@ def is_answer_to_user(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId
 
 
 def is_only_for_relaying(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether a comment is for the other side of a conversation that the user carries."""
+    """Tell whether a comment is meant for the other side of a conversation that the user relays."""
     record = remark.record
     if not isinstance(comment := record.body, Comment) or not comment.onward:
         return False

@@ -62,7 +62,7 @@ MAX_WATCHERS = 64
 MATCH_QUEUE_SIZE = 256
 """Size of each stream's queue of unread matches. Further matches are counted but dropped."""
 _MAX_REMEMBERED_MATCHES = 10_000
-"""Matches that a stream remembers, since an item is matched again when its text arrives."""
+"""Number of matches that a stream remembers, since an item is matched again when its text arrives."""
 _BATCH_SIZE = 500
 _OTHER_ACTION_KINDS = "('drop', 'hidden', 'relayed')"
 _IS_SIGNATURE = f"mark IS '{READ}'"
@@ -76,10 +76,7 @@ _DEQUEUE_BATCH_SIZE = 1_000
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """Client that streams new matches of a search.
-
-    `missed_count` counts the matches lost to a full `queue`.
-    """
+    """Client that streams new matches of a search. `missed_count` counts those lost to a full `queue`."""
 
     question: SavedWatch
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCH_QUEUE_SIZE))
@@ -98,7 +95,11 @@ class Watcher:
 
 @dataclass(slots=True)
 class _Matches:
-    """The numbers of matching saved questions by arrival, the matches for streams, and the awaited texts."""
+    """Matches of a batch of new records with saved questions and with open streams.
+
+    `saved_by_arrival` maps an arrival's number to the numbers of the saved questions that it matches.
+    `awaited_texts` has the items whose text was or is incomplete.
+    """
 
     saved_by_arrival: dict[int, list[int]] = field(default_factory=dict)
     for_watchers: list[tuple[Watcher, WatchMatch]] = field(default_factory=list)
@@ -158,7 +159,7 @@ class NewsCollector:
 
     async def wait_until_caught_up(self, *, seconds: float) -> None:
         """Wait up to `seconds` until all records stored so far are checked for news."""
-        # Readers see a commit before the writer's thread has told of it.
+        # Readers see a commit before the writer's thread has announced it.
         self._arrival_wakeup.set()
         self._idle.clear()
         try:
@@ -173,7 +174,7 @@ class NewsCollector:
         Raises:
             DomainError: there are too many watchers already.
         """
-        # A look that is under way knows nothing of them.
+        # A check that is in progress does not know the new watcher, so wait for its end.
         async with self._check_lock:
             if len(self._watchers) >= MAX_WATCHERS:
                 raise DomainError(
@@ -192,6 +193,7 @@ class NewsCollector:
             return await self._process_batch_locked()
 
     async def _process_batch_locked(self) -> bool:
+        """Check one batch, store its news and notify the watchers. The caller holds `_check_lock`."""
         watchers = tuple(self._watchers)
         batch = await self._env.store.read(lambda db: self._check_batch(db, watchers))
         if batch.count == 0:
@@ -215,10 +217,11 @@ class NewsCollector:
         return batch.count == _BATCH_SIZE
 
     def _check_batch(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> _CheckedBatch:
+        """Read the next batch of new records, and find its news and matches. Nothing is written."""
         arrivals = arrivals_after(db, self._checked_seq, limit=_BATCH_SIZE)
         view = self._people.view
         blocked = view.blocked
-        # The answer that names an enclosure tells of it.
+        # An enclosure needs no news entry, because the answer that names it has one.
         candidates = [arrival for arrival in arrivals if not _is_enclosed(db, arrival)]
         matches = self._find_matches(db, candidates, watchers)
         watched = WatchedChanges(db, view.me)
@@ -250,7 +253,7 @@ class NewsCollector:
             except (sqlite3.Error, OSError):
                 raise
             except Exception as error:
-                # Whatever is the matter with one, those behind it are looked at.
+                # One faulty record must not keep the later ones from being checked.
                 log.failure("news.not_looked_at", error, arrival=arrival.seq)
                 continue
             if event is None and (reason is not None or watch_numbers):
@@ -293,7 +296,7 @@ class NewsCollector:
         try:
             return self._texts.read_text(db, stored)
         except OSError as error:
-            # One file that cannot be read must not keep everything behind it from being looked at.
+            # One unreadable file must not keep the later records from being checked.
             log.failure("news.unreadable", error, record=stored.rowid)
             return None
 
@@ -305,6 +308,7 @@ class NewsCollector:
         *,
         is_watched: bool,
     ) -> Reason | None:
+        """Return the reason why a new record is news for the user, or None if it is not."""
         is_close = view.distance(arrival.author, arrival.audience) == 1
         is_near = is_close or arrival.author in (
             view.search_distances if arrival.kind in ("question", "comment") else view.distances
@@ -350,7 +354,7 @@ class NewsCollector:
         reason = reason_for(facts, may_know)
         if is_watched and not (remark_kind or facts.own) and reason in (None, Reason.PUBLISHED):
             return Reason.VERSION
-        # The reply that accepts a change tells of its version too. The two arrive in any order.
+        # The news of the reply that accepts a change covers its version too. The two arrive in any order.
         if reason is Reason.VERSION and is_near and (version := get_by_rowid(db, arrival.rowid)) is not None:
             return None if is_accepted_change(db, version, view.me) else reason
         return reason
@@ -373,9 +377,9 @@ def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:
 
 
 def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether the user has seen an earlier wording.
+    """Tell whether an edited remark needs no news entry, because the user has seen an earlier version.
 
-    A correction from afar is told all the same, and so is an edit that ends the user's mark "solved".
+    A relayed correction is still reported, and so is an edit that ends the user's mark "solved".
     """
     is_relayed = isinstance(body := remark.record.body, Comment) and body.mark == PASSED_ON
     return (
@@ -386,6 +390,7 @@ def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: Auth
 
 
 def _derives_from_own_work(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> bool:
+    """Tell whether a new item is a cutting (a fork or excerpt) of an item that the user took part in."""
     stored = get_by_rowid(db, arrival.rowid)
     item = None if stored is None else stored.record.body
     if (

@@ -41,6 +41,8 @@ from pknd.storage.store.records.version_list import version_number
 
 
 class NewsEvent(NamedTuple):
+    """An event that happened to an item, such as "trashed", and the person who caused it."""
+
     name: str
     actor: AuthorId
 
@@ -72,7 +74,10 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
 
 
 def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> NewsEvent | None:
-    """Tell its writers and the admins of a late version, unless its author has written a later one."""
+    """Return the event for a late version, which missed an erasure, or None.
+
+    Only its writers and the admins get the event, and only if its author has written no later version.
+    """
     stored = get_by_rowid(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
     if stored is None or not is_late(db, stored) or is_concealed(db, stored):
         return None

@@ -75,6 +75,7 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
 
 
 def _may_move(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a record could have changed its item's folder."""
     if not isinstance(body := record.body, Item):
         return record.kind == PLACE
     parent = get_record(db, record.replaces[0]) if record.replaces else None

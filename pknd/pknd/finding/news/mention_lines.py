@@ -1,4 +1,7 @@
-"""The line in which a text mentions the user. It is read from the present text, and never stored."""
+"""Extraction of the line in which a text mentions the user.
+
+The line is read from the current text, and never stored.
+"""
 
 from __future__ import annotations
 
@@ -16,17 +19,17 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_LINE_CHARS = 200
 _CHARS_BEFORE_NAME = 60
-"""Of a longer line, so much stays before the name."""
+"""Number of characters kept before the name when a long line is shortened."""
 _CONTEXT_CHARS = 2000
-"""Markdown read on each side of the name. Links make it much longer than its words."""
+"""Characters of Markdown read on each side of the name. Links make Markdown much longer than its words."""
 _LINE_CACHE = Memo(2000)
-"""By version. Home and the inbox would read and parse each whole page at every view."""
+"""Mention lines by version. Without it, Home and the inbox would parse each whole page at every view."""
 
 
 def mention_line_in_page(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, heads: Sequence[StoredRecord]
 ) -> str:
-    """Return the line from the first of these versions that has it; empty if none does."""
+    """Return the line that mentions the user from the first of `heads` that has one, or else ""."""
     return next((line for head in heads if (line := _mention_line_in_version(db, files, view, head))), "")
 
 

@@ -1,4 +1,4 @@
-"""News of people: those who now trust the user, and those who joined or left a circle."""
+"""News about people: who began to trust the user, and who joined or left a circle."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
 
 
 def describe_own_departure(view: PeopleView, circle: str) -> MemberChange:
-    """Tell how the user came to be out of a circle."""
+    """Describe how the user left a circle or was removed from it."""
     return _describe_member_change(view, MembershipChange(circle, view.me, False, 0))
 
 

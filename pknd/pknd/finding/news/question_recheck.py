@@ -1,4 +1,4 @@
-"""Second check of new questions for news, once the model has their vectors (SPEC, Search, News)."""
+"""Second check of new questions for news, once their embeddings exist (SPEC, Search, News)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _CATCH_UP_TIMEOUT_SECONDS = 30.0
 
 
 class QuestionRechecker:
-    """The gatherer judges a question as it arrives, and so mostly by its words alone."""
+    """Background task that checks recent questions for news again, now by their meaning.
+
+    `NewsCollector` judges a question as it arrives, and so mostly by its words alone.
+    """
 
     def __init__(
         self,
@@ -58,6 +61,7 @@ class QuestionRechecker:
         self._last_checked = last_vector
 
     def _find_unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
+        """Return the number of the latest vector, and the recent questions embedded since the last check."""
         since = self._env.now() - _MAX_QUESTION_AGE_MS
         return last_embedding_seq(db), embedded_questions(
             db, self._last_checked, since=since, limit=_MAX_QUESTIONS

@@ -1,4 +1,4 @@
-"""Saved and watched questions, and the items that match them."""
+"""Saved and streamed searches ("questions"), and the matching of newly arrived items against them."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from pknd.storage.store.rows import select_in
 def build_saved_watch(
     db: sqlite3.Connection, view: PeopleView, request: WatchRequest, names: Mapping[AuthorId, str], now: int
 ) -> SavedWatch:
-    """Resolve the filters of a request, for the arrivals from `now` (ms) on. The result has no name yet.
+    """Turn a request into a search that matches the items arriving from `now` (ms) on. It has no name yet.
 
     Raises:
         DomainError: the query is invalid, or would match everything.
@@ -81,7 +81,7 @@ def build_saved_watch(
 
 
 class NewItems:
-    """The items among a batch of arrivals. Each question searches them together, which is much quicker."""
+    """The items in a batch of new records. Each saved search runs once over all, which is much quicker."""
 
     def __init__(
         self,
@@ -110,9 +110,9 @@ class NewItems:
         self._matched_watches: dict[int, list[int]] = defaultdict(list)
 
     def find_matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[QueuedArrival, bool]]:
-        """Yield the arrivals that newly match a question, and whether its phrases are confirmed."""
+        """Yield each arrival that newly matches `watch`, and whether its quoted phrases are confirmed."""
         hits = self._search(watch, now) if self._doc_rowids else {}
-        # The match of a saved question is shown when its time has come.
+        # An item dated in the future matches a saved question too, and is shown once that time is reached.
         latest_time = max((item.arrival.time for item in self._items.values()), default=now)
         if watch.number and latest_time > now + MAX_AHEAD_MS:
             hits |= self._search(watch, latest_time)
@@ -128,7 +128,7 @@ class NewItems:
                     yield arrival, hits[indexed.rowid]
 
     def awaited_texts(self) -> Iterator[tuple[int, AwaitedText, bool]]:
-        """Yield the arguments of `note_matches` for the items whose words were or are incomplete."""
+        """Yield the arguments of `note_matches` for each item whose indexed text was or is incomplete."""
         complete_docs = {
             doc
             for (doc,) in select_in(
@@ -149,6 +149,7 @@ class NewItems:
                 )
 
     def _search(self, watch: SavedWatch, now: int) -> dict[int, bool]:
+        """Map the rowid of each matching document to whether its quoted phrases are confirmed."""
         sections = self._view.sections_of(watch.audience) if watch.audience and watch.sections else ()
         item_filter = ItemFilter(
             watch.tags,
@@ -171,6 +172,8 @@ class NewItems:
 
 
 class _NewItem(NamedTuple):
+    """A new item, the version that stands for it in the index, and its earlier wait for text, if any."""
+
     arrival: QueuedArrival
     indexed_version: StoredRecord
     awaited: AwaitedText | None

@@ -37,10 +37,7 @@ NO_REMARK = RemarkDetails()
 def describe_remark(
     db: sqlite3.Connection, remark: StoredRecord, versions: Sequence[StoredRecord], view: PeopleView
 ) -> RemarkDetails:
-    """Describe a comment, rating or share for the news.
-
-    `versions` lists its item's versions, newest first.
-    """
+    """Describe a comment, rating or share for the news. `versions` are its item's, newest first."""
     match remark.record.body:
         case model.Comment(parent_id, mark=mark):
             [comment] = describe_comments(db, [remark], view, versions=VersionIds(db, remark.record.item_id))

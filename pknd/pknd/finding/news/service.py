@@ -82,6 +82,8 @@ _DEBOUNCE_SECONDS = 0.5
 
 
 class NewsFeed:
+    """Service that lists the user's news, marks them as read, and manages saved questions."""
+
     def __init__(
         self,
         env: Environment,
@@ -117,9 +119,11 @@ class NewsFeed:
         )
 
     async def wait_until_caught_up(self) -> None:
+        """Wait briefly until all records stored so far are checked for news."""
         await self._collector.wait_until_caught_up(seconds=_CATCH_UP_TIMEOUT_SECONDS)
 
     def summary_reader(self) -> Callable[[sqlite3.Connection, StoredRecord], ItemSummary]:
+        """Return a function that summarises an item during a read of the store."""
         return partial(summary_of, view=self._people.view, holders=self._holders())
 
     async def list_read_requests(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
@@ -143,13 +147,13 @@ class NewsFeed:
         return await self._env.store.read(work)
 
     def inbox_entries(self, db: sqlite3.Connection) -> list[NewsEntry]:
-        """List the same entries singly, without the cost of describing them."""
+        """List the unread inbox entries unbundled, without the cost of describing them."""
         unread = self._unread_cache.read(db, self._env.now())
         page, _ = unread.arrange_lines(limit=None, bundled=False, personal=True)
         return [unread.by_seq[line.newest.seq] for line in page.lines]
 
     def line_reader(self) -> LineReader:
-        """Make a function that describes an entry within a read of the store."""
+        """Return a function that turns a news entry into a display line during a read of the store."""
         view, holders, files = self._people.view, self._holders(), self._env.store.files
         return lambda db, entry: _build_line(db, files, entry, 1, view, holders)
 
@@ -341,6 +345,7 @@ class NewsFeed:
     async def _load_unread(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
+        """Load the unread news after entry number `after`, and news of people after `people_after` (ms)."""
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> News:
@@ -411,6 +416,7 @@ def _build_line(
     view: PeopleView,
     holders: SourceDevices,
 ) -> NewsLine:
+    """Build the display line for `count` bundled news entries, of which `entry` is the newest."""
     stored = get_by_rowid(db, entry.rowid)
     if stored is None:
         raise LookupError("news of a record that is not here")

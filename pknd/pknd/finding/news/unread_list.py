@@ -21,15 +21,15 @@ from pknd.storage.store.news.changed_items import changed_since, last_change_seq
 from pknd.storage.store.news.unread import NewsEntry, next_change_by_time, unseen_news
 
 _MAX_CHANGED_ITEMS = 200
-"""With more changed items, one read of all news is faster."""
+"""Limit on the changed items that are reloaded singly. With more, one read of all news is faster."""
 _MAX_CACHED_ARRANGEMENTS = 16
 
 
 class UnreadNews:
     """Snapshot of the unread news. It is valid from `valid_from` until just before `valid_until` (ms).
 
-    `change_counter` is the database's change counter when the snapshot was taken. `group_sizes` counts the
-    inbox entries in each group of similar entries.
+    `change_counter` is the database's counter when the snapshot was taken. `group_sizes` counts the inbox
+    entries in each group of similar entries.
     """
 
     def __init__(
@@ -90,6 +90,7 @@ class UnreadNewsCache:
         self._snapshot = UnreadNews({}, Counter(), -1, 0, 0)
 
     def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
+        """Return the current snapshot, reloading only the news of items that have changed if possible."""
         cached, change_counter = self._snapshot, last_change_seq(db)
         is_valid = cached.valid_from <= now < cached.valid_until and cached.change_counter <= change_counter
         if is_valid and cached.change_counter == change_counter:

@@ -36,8 +36,8 @@ from pknd.storage.store.records.version_list import version_number
 class WatchEffect:
     """Effect of a new record on the pages and folders that the user watches.
 
-    `is_watched`: the record's item is watched. `move_event`: the event, such as "moved-in", if a move is
-    news. `previous_version`: the number of the version before this edit, or 0 for a new item.
+    `is_watched` says that the record's item is watched. `move_event` is the event, such as "moved-in", if a
+    move is news. `previous_version` is the number of the version before this edit, or 0 for a new item.
     """
 
     is_watched: bool = False
@@ -49,7 +49,7 @@ NO_EFFECT = WatchEffect()
 
 
 class WatchedChanges:
-    """Checks a batch of new records against the pages and folders that the user watches.
+    """Checker of a batch of new records against the pages and folders that the user watches.
 
     If a watched folder has moved, `save` stores a watch for its new path.
     """
@@ -64,6 +64,7 @@ class WatchedChanges:
         return bool(self._moved_watches)
 
     def find_effect(self, db: sqlite3.Connection, arrival: QueuedArrival) -> WatchEffect:
+        """Return how a new record affects the user's watches. Remember any watched folder that it moved."""
         if not self._rows or (stored := get_by_rowid(db, arrival.rowid)) is None:
             return NO_EFFECT
         state, is_version = state_of(db, arrival.item), arrival.kind in ITEM_KINDS
@@ -123,9 +124,7 @@ class WatchedChanges:
         """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if the move is not news.
 
         `folders_before` and `folders_after` are the watched folders that contain the item before and after
-        its `moves`.
-        `is_page_watched` says that the item itself is watched. Moving together with a watched folder is not
-        news.
+        its `moves`. Moving together with a watched folder is not news.
         """
         first = moves[0]
         if first.old == moves[-1].new:
@@ -138,7 +137,7 @@ class WatchedChanges:
         if not set(folders_before) <= set(folders_after):
             return MOVED_OUT
         for folder in set(folders_after).difference(folders_before):
-            # The user's other machine may have told of the new path before the move itself came.
+            # The user's other machine may have sent the watch's new path before the move itself arrived.
             former_keys = [
                 replace(folder, path=old).key for old in trail(first.old) if first.new_path_of(old)
             ]

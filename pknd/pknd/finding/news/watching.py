@@ -1,4 +1,4 @@
-"""Beginning, listing and ending the watches of pages and folders (SPEC, Search, Watching)."""
+"""Starting, listing and stopping the watches of pages and folders (SPEC, Search, Watching)."""
 
 from __future__ import annotations
 
@@ -45,6 +45,8 @@ _DEBOUNCE_SECONDS = 0.5
 
 
 class WatchList:
+    """Service that manages the pages and folders that the user watches for changes."""
+
     def __init__(self, env: Environment, people: CurrentView) -> None:
         self._env = env
         self._people = people
@@ -178,6 +180,7 @@ def list_watched(db: sqlite3.Connection, view: PeopleView, now: int) -> tuple[Wa
 
 
 def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> WatchTarget:
+    """Find the page or folder that a request names. Raises DomainError if it is invalid or ambiguous."""
     item, folder, circle, author = request.item, request.folder, request.circle, request.author
     if item is not None and folder is None and circle is None and author is None:
         return WatchTarget(find_item(db, item).record.item_id)
@@ -227,6 +230,7 @@ def _watched_folder_above(
 def _nearest_watched(
     db: sqlite3.Connection, view: PeopleView, folders: list[WatchTarget], now: int
 ) -> Watched | None:
+    """Describe the last of `folders` that the user watches, or return None."""
     nearest = next((folder for folder in reversed(folders) if is_watched(db, folder)), None)
     return None if nearest is None else _describe_watch(db, view, WatchedRow(nearest, 0), now)
 

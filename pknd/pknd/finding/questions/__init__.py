@@ -1,1 +1,1 @@
-"""Questions that go through a friend, and the notes, replies and introductions that come of them."""
+"""Questions that a friend forwards, and the notes, replies and introductions that result from them."""

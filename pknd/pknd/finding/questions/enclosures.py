@@ -40,12 +40,12 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import ENCLOSURE_ITEM
 
 MAX_TEXT_BYTES = 512 * 1024
-"""A person is to read an enclosure before it goes."""
+"""Size limit of an enclosure's text. A person should be able to read it before it is sent."""
 FETCH_TIMEOUT_SECONDS = 3.0
 DEBOUNCE_SECONDS = 0.5
-"""An import or a first sync changes many items, and none of this is urgent."""
+"""Delay for batching changes. An import or a first sync changes many items, and none of it is urgent."""
 _MAX_CACHED_PICTURE_LISTS = 256
-"""Enclosures whose lists of pictures are kept while those arrive."""
+"""Number of enclosures whose lists of pictures are cached while the pictures arrive."""
 
 
 def picture_size(record: Record) -> int | None:
@@ -60,6 +60,8 @@ def _find_embedded_pictures(text: str) -> dict[str, Cid]:
 
 
 class Enclosures:
+    """Service that signs, reads, copies and deletes the notes that comments enclose for one person."""
+
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
         self._store, self._publisher, self._contents = env.store, publisher, contents
         self._picture_lists = Memo(_MAX_CACHED_PICTURE_LISTS)
@@ -67,7 +69,10 @@ class Enclosures:
     async def sign(
         self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, question: Cid | None = None
     ) -> list[SignedDraft]:
-        """Sign a note for one person, and then copies of its pictures. Its comment goes on `question`."""
+        """Sign a note for `reader` alone, and copies of its pictures. The note is first in the result.
+
+        `question` is the item that will get the enclosing comment.
+        """
         return await self._sign_with_pictures(
             text, pictures, circle_of_one(reader), Item("", answers=question)
         )
@@ -96,14 +101,18 @@ class Enclosures:
         return [*await self._publisher.sign([await asyncio.to_thread(build_draft)]), *files.values()]
 
     async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
-        """Read the type and the bytes of a version, without camera data."""
+        """Return the media type and the bytes of a version, without camera metadata."""
         await self._contents.require(version, FETCH_TIMEOUT_SECONDS)
         content = await self._contents.payload(exact_ref(version.record), timeout_s=FETCH_TIMEOUT_SECONDS)
         data = b"".join([chunk async for chunk in content.chunks])
         return content.media_type, await asyncio.to_thread(strip_camera_metadata, data)
 
     async def read_received_text(self, note: Cid, writer: AuthorId) -> str | None:
-        """Read an enclosure; None if it has ended or is none. Raises DomainError while it is missing."""
+        """Return the text of an enclosure that `writer` sent to the user.
+
+        Return None if it was deleted, is too large or is no enclosure. Raises DomainError while it has not
+        arrived.
+        """
         enclosure = await self._load_received(note, writer)
         payload = body_of(enclosure.record).payload if enclosure and is_enclosure(enclosure.record) else None
         if enclosure is None or payload is None or payload.size > MAX_TEXT_BYTES:
@@ -113,7 +122,7 @@ class Enclosures:
     async def sign_relayed_copy(
         self, note: Cid, writer: AuthorId, reader: AuthorId, question: Cid
     ) -> list[SignedDraft]:
-        """Sign a copy of an enclosure for the other side, unless it has ended or breaks the limits."""
+        """Sign a copy of an enclosure for relaying to `reader`. Return [] if it is deleted or too large."""
         return await self._sign_copy(note, writer, circle_of_one(reader), question, None)
 
     async def sign_kept_copy(
@@ -136,10 +145,14 @@ class Enclosures:
     async def _sign_copy(
         self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None
     ) -> list[SignedDraft]:
-        """Copy a note that `writer` sealed for the user. With a `speaker`, it has its credit already."""
+        """Sign a copy of a note that `writer` sealed for the user. Return [] if it is deleted or too large.
+
+        Without a `speaker`, a line that credits the writer is added. With one, the note has that line
+        already.
+        """
         if (text := await self.read_received_text(note, writer)) is None:
             return []
-        # A missing picture brings this call back at each change of the store.
+        # While a picture is missing, this call is repeated at each change of the store.
         slot: Slot[dict[str, Cid]] = self._picture_lists.slot(note)
         if (picture_ids := slot.value) is None:
             if len(picture_ids := await asyncio.to_thread(_find_embedded_pictures, text)) > MAX_PICTURES:
@@ -164,6 +177,10 @@ class Enclosures:
         return await self._sign_with_pictures(text, pictures, audience, fields)
 
     async def _load_received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
+        """Load a record that `writer` sealed for the user alone. Return None if it was deleted.
+
+        Raises DomainError while it has not arrived.
+        """
         expected_origin = (writer, circle_of_one(self._publisher.people.me))
 
         def find(db: sqlite3.Connection) -> StoredRecord | None:
@@ -171,7 +188,7 @@ class Enclosures:
             is_sent = (state.creator, state.audience) == expected_origin
             if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
                 return None
-            # A foreign record counts as missing, so that the writer does not learn what is held here.
+            # A foreign record counts as missing, so that the writer does not learn what is stored here.
             if (stored := get_record(db, cid)) is None or (
                 stored.record.author,
                 stored.record.audience,
@@ -184,7 +201,10 @@ class Enclosures:
         return await self._store.read(find)
 
     def check_obsolete(self, db: sqlite3.Connection, stored: StoredRecord) -> tuple[bool, set[Cid]]:
-        """Tell whether an own enclosure or kept note has ended, and on which items that depends."""
+        """Tell whether one of the user's enclosures or kept notes should now be deleted.
+
+        Also return the ids of the items on which the answer depends.
+        """
         me, note, body = self._publisher.people.me, stored.record.item_id, body_of(stored.record)
         source = get_record(db, body.derived_from) if body.derived_from else None
         items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
@@ -209,6 +229,8 @@ class Enclosures:
         return not any(isinstance(body, Comment) and body.encloses == note for body in comments), inputs
 
     async def delete(self, note: Cid) -> None:
+        """Retract a note together with its attached pictures."""
+
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
             if (version := current_version(db, note)) is None:
                 return []

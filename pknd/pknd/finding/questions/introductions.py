@@ -1,4 +1,7 @@
-"""Introductions: one side of a passed-on question encloses the link to a team of two, and the other joins."""
+"""Introductions, which connect the two people at the ends of a forwarded question.
+
+One of them encloses an invitation link to a new team of two, and the other joins it.
+"""
 
 from __future__ import annotations
 
@@ -48,6 +51,8 @@ _CONSENT_TEXT = (
 
 
 class Introductions:
+    """Service that sends and accepts offers to form a team of two, and cleans up after ended offers."""
+
     def __init__(
         self,
         env: Environment,
@@ -62,7 +67,7 @@ class Introductions:
         self._offer_lock = asyncio.Lock()
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
-        """Accept the offer `ref`, or make one below a passed-on question, answer or reply."""
+        """Accept the offer `ref`, or send an offer below the forwarded question, answer or reply `ref`."""
         record = (await self._env.store.read(partial(find_record, ref=ref))).record
         body, view = record.body, self._social.people.view
         if (
@@ -95,6 +100,7 @@ class Introductions:
             await self._clean_up_ended_offers()
 
     async def _send_offer(self, ref: str, addressee: Addressee, comment_text: str) -> Remark:
+        """Create a team of two, and send its invitation link as an enclosure."""
         view, store = self._social.people.view, self._env.store
         my_name = public_name(view, view.me)
         base_name = " and ".join(map(_first_name, (my_name, addressee.name)))
@@ -160,12 +166,13 @@ class Introductions:
             await changed.wait(_CLEANUP_INTERVAL_SECONDS, debounce=DEBOUNCE_SECONDS)
 
     async def _clean_up_ended_offers(self) -> None:
+        """Remove the links of expired or withdrawn offers, and delete their teams if nobody joined."""
         store = self._env.store
         async with self._offer_lock:
             for team, links in (await store.read(self._find_ended_offers)).items():
                 for number in links:
                     await self._network.invitations.remove(number)
-                # Read after the link's end, since a guest may just have come.
+                # Read after the link is removed, since a guest may just have joined.
                 circle, view = (
                     await store.read(partial(known_circle, circle=team)),
                     self._social.people.view,
@@ -175,7 +182,7 @@ class Introductions:
                 await store.write(OFFERED_TEAM.of(team).remove)
 
     def _find_ended_offers(self, db: sqlite3.Connection) -> dict[str, list[int]]:
-        """Map the team of each offer that has ended to the number of its link, if that is left."""
+        """Map the team of each expired or withdrawn offer to the number of its link, if that still exists."""
         ended = {}
         for team, note in OFFERED_TEAM.members(db).items():
             links = [

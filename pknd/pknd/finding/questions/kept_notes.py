@@ -1,4 +1,4 @@
-"""Keeps the note of a solution for the readers of the question, if its writer has allowed that."""
+"""Copying of a solution's enclosed note for all readers of the question, if its writer has allowed that."""
 
 from __future__ import annotations
 
@@ -42,6 +42,8 @@ class _KeepingPlan(NamedTuple):
 
 
 class KeptNotes:
+    """Service that keeps the note enclosed in an answer, as a copy for the question's readers."""
+
     def __init__(
         self, env: Environment, publisher: Publisher, remarks: RemarkService, enclosures: Enclosures
     ) -> None:
@@ -51,7 +53,7 @@ class KeptNotes:
         self._enclosures = enclosures
 
     async def keep_note(self, ref: str, request: KeepRequest) -> Remark:
-        """Mark the answer `ref` as the solution and keep its note in one commit, unless that is done."""
+        """Mark the answer `ref` as the solution and copy its note in one commit, unless already done."""
         plan = await self._store.read(partial(self._plan_keeping, ref=ref))
         audience = plan.side.audience or ""
         signed_drafts: list[SignedDraft] = []

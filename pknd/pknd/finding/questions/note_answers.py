@@ -1,4 +1,4 @@
-"""Answers with a copy of one of the user's notes: the preview, and the write of exactly that."""
+"""Answering a question with a copy of one of the user's notes. Exactly the previewed text is sent."""
 
 from __future__ import annotations
 
@@ -59,9 +59,10 @@ _FOR_READERS_NOTICE = (
 
 @value_class
 class Addressee:
-    """The way of an enclosure.
+    """The recipient of an enclosure, and the route to them.
 
-    It is sealed for `person`: the go-between, if there is an `other_side` side.
+    The enclosure is sealed for `person`. If there is an `other_side`, that person is the go-between who
+    relays it.
     """
 
     reply_to: str
@@ -73,11 +74,11 @@ class Addressee:
     delay_warning: str
     """A warning if `person` is not connected."""
     can_be_kept: bool = False
-    """It goes to the asker, whose question is for a team or for trusted people."""
+    """True if the note goes to the asker, and the question is for a team or for trusted people."""
 
 
 class _CleanedNote(NamedTuple):
-    """A text as it goes, with its pictures by their links, and a sentence for each thing that stays."""
+    """A note that is ready to send, with its pictures by link and a sentence for each thing left out."""
 
     text: str
     pictures: dict[str, StoredRecord]
@@ -86,6 +87,8 @@ class _CleanedNote(NamedTuple):
 
 
 class NoteAnswers:
+    """Service that previews and sends a copy of one of the user's notes as an answer."""
+
     def __init__(
         self,
         env: Environment,
@@ -99,7 +102,7 @@ class NoteAnswers:
         self._remarks, self._enclosures, self._online_people = remarks, enclosures, online_people
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
-        """Show what would go, and to whom. It writes nothing."""
+        """Return the text and pictures that would be sent, and their readers. Nothing is written."""
         addressee = await self._store.read(partial(self.find_addressee, ref=ref))
         if (request.note is None) == (request.text is None):
             raise DomainError(
@@ -155,6 +158,7 @@ class NoteAnswers:
     async def write_comment(
         self, ref: str, addressee: Addressee, text: str, enclosed: SignedEnclosure
     ) -> Remark:
+        """Write a comment on `ref` that has `text` and a link to the enclosed note or invitation."""
         name = "".join(char for char in addressee.name if char not in "[]\\`<%@")
         label = "An invitation" if enclosed.introduces else "A note"
         link = f"[{label} for {name}](pkn:{cid_text(enclosed.note)})"
@@ -218,6 +222,7 @@ class NoteAnswers:
         return await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section), note.targets
 
     async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
+        """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""
         view = self._people.view
         if not text.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the note is empty", "leave in it what you want to send")
@@ -246,7 +251,7 @@ class NoteAnswers:
             else:
                 picture_ids[link], pictures[f"pkn:{picture.id}"] = picture.id, target
                 picture_previews.append(picture)
-        # The description of a picture that stays becomes plain text, and titles are found by their new ids.
+        # The description of an omitted picture becomes plain text, and titles are found by their new ids.
         text = await asyncio.to_thread(
             lambda: without_file_names(
                 rewrite_local_links(without_file_names(text, picture_names), picture_ids), picture_names
@@ -262,7 +267,7 @@ class NoteAnswers:
     async def _check_picture(
         self, picture: StoredRecord, others: Mapping[str, StoredRecord]
     ) -> EnclosedPicture | str:
-        """Describe a picture, or say why it cannot go with the others."""
+        """Describe a picture to enclose, or return the reason why it cannot be sent along with `others`."""
         if not await self._store.read(
             lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
         ):

@@ -1,4 +1,4 @@
-"""The list of questions, one row a conversation, and the acts that take a question off it."""
+"""The list of questions, with one row for each conversation, and the actions that take a question off it."""
 
 from __future__ import annotations
 
@@ -59,9 +59,9 @@ _HOUR_MS = 3_600_000
 MAX_IDLE_MS = 30 * 24 * _HOUR_MS
 """Another person's question leaves the list after so long without a version or comment."""
 _MAX_HINTS = 200
-"""Questions for which one list searches for notes and people, the last active first."""
+"""Number of questions in a list for which matching notes and experts are searched, the last active first."""
 _MAX_HOME_HINTS = 12
-"""The same for a home view, which is opened far more often."""
+"""The limit that replaces `_MAX_HINTS` on a home page, which is opened far more often."""
 _MAX_CACHED_AUDIENCES = 8
 _INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
 _LAST_ACTIVITY_SQL = (
@@ -78,6 +78,8 @@ class _ListedQuestion(NamedTuple):
 
 
 class QuestionList:
+    """Service that lists questions with a suggested next step, and closes, reopens or skips them."""
+
     def __init__(
         self,
         env: Environment,
@@ -105,7 +107,10 @@ class QuestionList:
         return await self._env.store.read(work)
 
     async def list_waiting(self, audience: str | None = None) -> list[Question]:
-        """List the waiting questions without their searches. Open views ask for this after every write."""
+        """List the waiting questions, without searching for notes or experts.
+
+        The result is cached, because open web pages ask for it after every write.
+        """
         store = self._env.store
         stamp = (store.changes.count(*_INVALIDATING_TOPICS), self._env.now() // _HOUR_MS)
         slot: Slot[list[Question]] = self._waiting_cache.slot(audience, stamp=stamp)
@@ -120,7 +125,7 @@ class QuestionList:
         return slot.store(await store.read(work)) if slot.value is None else slot.value
 
     async def list_most_urgent(self, audience: str | None, limit: int) -> list[Question]:
-        """Choose the user's answered questions, and then those that they can help with."""
+        """List the user's own questions that have answers, and then the questions that they can help with."""
         candidates = sorted(await self.list_waiting(audience), key=_urgency_key)[:_MAX_HOME_HINTS]
 
         def with_hints(db: sqlite3.Connection) -> Iterator[Question]:
@@ -161,7 +166,7 @@ class QuestionList:
         return await self._describe_question(side.item)
 
     async def lost_note_warnings(self, ref: str) -> tuple[str, ...]:
-        """Name the received and kept notes that would be deleted with a question."""
+        """Return warnings about the received and kept notes that would be deleted with a question."""
 
         def work(db: sqlite3.Connection) -> tuple[str, ...]:
             return tuple(warn_of_lost_notes(db, self._publisher.people, find_item(db, ref).record.item_id))
@@ -198,7 +203,7 @@ class QuestionList:
     def _find_questions(
         self, db: sqlite3.Connection, question_filter: QuestionFilter
     ) -> Iterator[_ListedQuestion]:
-        """Yield the conversations that the list has, the last active first."""
+        """Yield the questions that pass the filter, the most recently active first."""
         view = self._publisher.people
         now = self._env.now()
         audience = None if question_filter.audience is None else find_audience(view, question_filter.audience)
@@ -279,6 +284,7 @@ def _describe_outcome(conversation: Conversation) -> str:
 
 
 def _next_step_as_asker(conversation: Conversation, answer_count: int) -> tuple[str, str]:
+    """Return the hint and the suggested action for one of the user's own questions."""
     if conversation.edited_solution:
         return "The solution was edited, which ended your mark", READ
     if answer_count:
@@ -289,6 +295,7 @@ def _next_step_as_asker(conversation: Conversation, answer_count: int) -> tuple[
 def _next_step_as_helper(
     passing: Passing, conversation: Conversation, *, has_answered: bool
 ) -> tuple[str, str]:
+    """Return the hint and the suggested action for another person's question."""
     if has_answered:
         return "You answered", WAIT
     if passing.problem:

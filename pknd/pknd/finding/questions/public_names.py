@@ -1,4 +1,4 @@
-"""Names as they go into records."""
+"""People's names as they are written into records that others read."""
 
 from __future__ import annotations
 
@@ -9,5 +9,5 @@ from pknd.social.trust.view import PeopleView
 
 
 def public_name(view: PeopleView, person: AuthorId) -> str:
-    """Return a person's own name. The user's name for them is private."""
+    """Return the name that a person gave themselves. The user's petname for them is private."""
     return truncate_utf8(" ".join(view.names.get(person, "").split()), MAX_REFERRAL_NAME_BYTES) or "A friend"

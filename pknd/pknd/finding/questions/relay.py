@@ -1,4 +1,4 @@
-"""The loop that writes a go-between's duties, and deletes the notes that have ended (SPEC, Questions)."""
+"""Relay of answers and replies between the two sides of a forwarded question (SPEC, Questions)."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
 
 class _RelayPlan(NamedTuple):
-    """The writes that a question or note needs, and the ids whose changes can call for more."""
+    """The writes that a question or note needs, and the ids of the items whose changes may require more."""
 
     writes: list[Callable[[], Awaitable[object]]]
     dependencies: set[Cid]
@@ -64,6 +64,7 @@ class _RelayPlan(NamedTuple):
 
 
 def report_draft(report: ReportDuty, *preconditions: Precondition) -> UnsignedRecord:
+    """Draft the comment that reports a forwarded question's status."""
     about = report.side.version.id if report.side.version else report.side.item
     body = Comment(about, STATUS_TEXTS[report.status], base=report.base, status=report.status)
     return UnsignedRecord(
@@ -72,7 +73,11 @@ def report_draft(report: ReportDuty, *preconditions: Precondition) -> UnsignedRe
 
 
 class Relay:
-    """Its subjects are the questions that the user passed on, and the notes that they sent, carry or kept."""
+    """Background task that writes the records which a go-between owes, and deletes obsolete enclosures.
+
+    Its "subjects" are the questions that the user passed on, and the notes that the user sent, relayed or
+    kept.
+    """
 
     def __init__(self, env: Environment, publisher: Publisher, enclosures: Enclosures) -> None:
         self._env = env
@@ -85,7 +90,7 @@ class Relay:
         return list(self._alerts.values())
 
     async def run(self) -> None:
-        """Keep planning the subjects that have changed. Other writes cost nothing here."""
+        """Process each subject again whenever its records change. Unrelated writes cost nothing here."""
         store = self._env.store
         backoff = 0.0
         changed = store.changes.wakeup(Topic.CONVERSATIONS, Topic.PEOPLE, Topic.CONNECTIONS)
@@ -119,7 +124,7 @@ class Relay:
                 backoff = 0
 
     async def _process_subjects(self, subjects: Collection[Cid]) -> set[Cid]:
-        """Write what some subjects need. Return those that have to be tried again."""
+        """Carry out the writes that `subjects` need. Return the subjects that must be retried."""
         store = self._env.store
         unfinished = set[Cid]()
         has_deleted = False
@@ -144,7 +149,7 @@ class Relay:
         return unfinished
 
     def _find_subjects(self, db: sqlite3.Connection, among: Collection[Cid] | None) -> set[Cid]:
-        """Find the subjects that some items are or belong to; all subjects if `among` is None."""
+        """Find the subjects that the items in `among` are or belong to. With None, find all subjects."""
         me = self._env.keys.author
         if among is None:
             rows = db.execute(
@@ -167,6 +172,7 @@ class Relay:
         return subjects
 
     def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+        """Return the item's current version if it is one of the user's enclosures or kept notes."""
         current = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
         return current if current and (is_enclosure(current.record) or is_kept_note(current.record)) else None
 
@@ -224,7 +230,7 @@ class Relay:
     def _draft_copy(
         self, db: sqlite3.Connection, duty: CopyDuty, question: Cid
     ) -> tuple[UnsignedRecord, Comment]:
-        """Draft a copy. Its body still names the original's enclosure."""
+        """Draft the relayed copy of a comment. The returned body still names the original's enclosure."""
         view = self._publisher.people
         original = duty.original
         earlier_copy = duty.existing_copy
@@ -266,6 +272,7 @@ class Relay:
         return draft, body
 
     async def _commit_copy(self, duty: CopyDuty, draft: UnsignedRecord, body: Comment) -> None:
+        """Commit the relayed copy of a comment, with a copy of its enclosure if it has one."""
         signed_drafts: list[SignedDraft] = []
         if original := body.encloses:
             note = duty.existing_copy.comment.encloses if duty.existing_copy else None

@@ -1,4 +1,4 @@
-"""Passes a question on to a friend, a colleague or a team (SPEC, Questions, Referrals)."""
+"""Forwarding of a question to a friend, a colleague or a team (SPEC, Questions, Referrals)."""
 
 from __future__ import annotations
 
@@ -53,7 +53,10 @@ _FETCH_TIMEOUT_SECONDS = 5.0
 
 
 class Referrals:
-    """The go-between's part. The asker's and the expert's consents are fields of their own records."""
+    """Service with which the user, as a go-between, forwards other people's questions.
+
+    The asker's and the expert's consents are fields of their own records.
+    """
 
     def __init__(
         self,
@@ -70,7 +73,11 @@ class Referrals:
         self._expert_search = expert_search
 
     def describe_passing(self, db: sqlite3.Connection, question: StoredRecord) -> Passing | None:
-        """Describe where a question came from, or where it may go."""
+        """Describe where a forwarded question came from, or to whom the user may forward a question.
+
+        The result includes notes that may answer it. Return None unless the record is a question's current
+        version.
+        """
         view, record = self._publisher.people, question.record
         if record.kind != "question" or not question.head:
             return None
@@ -117,6 +124,7 @@ class Referrals:
         )
 
     def _disclosure_notice(self, asker: AuthorId | None) -> str:
+        """Return the notice that the asker will learn of the forwarding, or "" if they will not."""
         view = self._publisher.people
         if asker is None or view.search_distances.get(asker) != 1:
             return ""
@@ -199,7 +207,7 @@ class Referrals:
         )
 
     def _own_referrals(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
-        """Map each audience to the user's referral of a question."""
+        """Map each audience to which the user has forwarded a question to that referral's record."""
         me, side = self._env.keys.author, read_side(db, question)
         referrals = (
             passage.side for passage in read_referrals(db, side, me) if find_binding(side, passage, me)

@@ -1,4 +1,4 @@
-"""The text of an enclosure: a note or section, without anything that tells of its writer's other notes."""
+"""Preparation of an enclosure's text: a note or section, without any trace of its writer's other notes."""
 
 from __future__ import annotations
 
@@ -36,6 +36,8 @@ _PICTURE_DESCRIPTIONS = (
 
 
 class LocalLink(NamedTuple):
+    """A link to an item or file, found in a text. `is_embedded` marks a picture."""
+
     link: FoundLink
     label_start: int
     """The start of its label, or of the link itself."""
@@ -43,7 +45,7 @@ class LocalLink(NamedTuple):
 
 
 def snapshot_markdown(text: str, media_type: str, title: str, section: str | None) -> str:
-    """Make Markdown of a note or of one section, without its hidden comments, fields and lines of tags."""
+    """Return a note or one section as Markdown, without hidden comments, front matter and lines of tags."""
     text = without_comments(text, media_type).replace("\r\n", "\n")
     if media_type == MARKDOWN:
         front = read_front_matter(text)
@@ -57,7 +59,10 @@ def snapshot_markdown(text: str, media_type: str, title: str, section: str | Non
 
 
 def _extract_section(text: str, search_text: str) -> str:
-    """Cut out the section that has the words in its heading, or else in its text."""
+    """Return the section that has `search_text` in its heading, or else in its text.
+
+    Raises DomainError unless exactly one section matches.
+    """
     needle, headings = _normalise(search_text), list(_HEADING.finditer(without_code(text)))
     levels = {
         heading.start(): len(heading[1]) if heading[1] else 1 + heading[2].startswith("-")
@@ -92,13 +97,16 @@ def _extract_section(text: str, search_text: str) -> str:
 
 
 def _heading_text(heading: str) -> str:
-    """Take the marks off a heading. A sign that ends a word, as in "C#", is none."""
+    """Return a heading's text without its Markdown marks. A "#" that ends a word, as in "C#", stays."""
     words = heading.partition("\n")[0].split()
     return " ".join(word for word in words if word.strip("#"))
 
 
 def find_local_links(text: str) -> list[LocalLink]:
-    """Find the links to items and files. The text may be a peer's, so it is read a fixed number of times."""
+    """Find a text's links to items and files.
+
+    A peer may have written the text, so it is scanned only a fixed number of times.
+    """
     links = [link for link in find_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
     openings = _match_brackets(text) if links else {}
     picture_labels = {label.casefold() for labels in _PICTURE_LABELS.findall(text) for label in labels}
@@ -120,7 +128,7 @@ def find_local_links(text: str) -> list[LocalLink]:
 
 
 def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
-    """Point the links that `pictures` names at these ids. Of other local links only the labels stay."""
+    """Point each embedded link in `pictures` at its new id. Reduce all other local links to their labels."""
     edits: list[tuple[int, int, str]] = []
     for link, label_start, is_embedded in find_local_links(text):
         address = f"pkn:{pictures[link.target]}" if link.target in pictures and is_embedded else ""
@@ -169,7 +177,7 @@ def _alphanumeric_key(name: str) -> str:
 
 
 def _match_brackets(text: str) -> dict[int, int]:
-    """Map each bracket that closes a label to the one that opens it."""
+    """Map the position of each bracket that closes a label to the position of its opening bracket."""
     pairs, unclosed = {}, list[int]()
     for bracket in _BRACKET.finditer(text):
         if bracket[0] == "[":
@@ -180,6 +188,7 @@ def _match_brackets(text: str) -> dict[int, int]:
 
 
 def _apply_edits(text: str, edits: list[tuple[int, int, str]]) -> str:
+    """Apply (begin, end, replacement) edits to a text, without forming new links."""
     parts, position = [], 0
     for begin, end, replacement in sorted(edits):
         parts += [text[position:begin], replacement] if begin >= position else []

@@ -50,11 +50,14 @@ MAX_RANKED_MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
 MAX_ITEMS_PER_EXPERT = 3
 _MAX_FAR_QUESTIONS_PER_DAY = 10
-"""Questions a day that may become news, from all people behind one voucher."""
+"""Daily limit on the questions that may become news, from all distant people who share one voucher."""
 _SPARE_FOR_OWN_VERSIONS = 4
+"""Extra hits to ask for in a search for similar items, since the item's own versions match too."""
 
 
 class ExpertSearch:
+    """Service that finds experts on a subject, similar items, and notes that may answer a question."""
+
     def __init__(
         self,
         env: Environment,
@@ -138,7 +141,7 @@ class ExpertSearch:
         return await self._env.store.read(work)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
-        """Find the solved questions that are like a new one."""
+        """Find the solved questions that resemble a new question."""
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
@@ -150,7 +153,7 @@ class ExpertSearch:
         return await self._env.store.read(work)
 
     async def filter_sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
-        """Keep the items whose text the user could send as an answer."""
+        """Return those of `items` whose text the user could send as an answer."""
         me = self._people.view.me
 
         def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
@@ -198,7 +201,7 @@ class ExpertSearch:
         return [version for version, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
-        """Tell whether a question is news: it is meant for the user, or they may answer it or pass it on."""
+        """Tell whether a question is news: it is meant for the user, or they may answer or forward it."""
         view, record = self._people.view, question.record
         is_close = (
             view.distance(record.author, record.audience) == 1
@@ -228,8 +231,9 @@ class ExpertSearch:
     ) -> list[Record]:
         """List the notes that may answer a question, the best first.
 
-        They are the user's `own` that they could send, or else by friends and colleagues outside the
-        question's team. A page that several wrote is given in the version of the person who may know.
+        With `own`, list the user's notes that they could send. Otherwise list notes by friends and colleagues
+        outside the question's team. A page with several writers is returned in the version of the person who
+        may know.
         """
         view, record, item = self._people.view, question.record, body_of(question.record)
         others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
@@ -275,7 +279,7 @@ class ExpertSearch:
     def _search_similar(
         self, matcher: Matcher, stored: StoredRecord, limit: int, question: QueryEmbedding | None = None
     ) -> Sequence[LocalHit]:
-        """Search by the most distinctive stems of an item."""
+        """Search for items that share the most distinctive word stems of `stored`."""
         index, classes = matcher.index, terms_of(stored.record).classes
         frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in classes}
         query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
@@ -296,7 +300,7 @@ def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleV
 
 
 def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:
-    """Count the questions that came in the day before this one, from behind the same voucher."""
+    """Count the questions received in the day before `question`, from people with the same voucher."""
     query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
     voucher = view.introducers.get(question.record.author)
     rows = db.execute(query, (question.received - DAY_MS, question.rowid))

@@ -1,4 +1,4 @@
-"""Ordering of a query's far results by meaning, on the asker's computer (SPEC, Search, Meaning)."""
+"""Reranking of a query's remote results by meaning, on the asker's machine (SPEC, Search, Meaning)."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ _MAX_PAUSE_SECONDS = 60.0
 
 
 class RerankTiming(Enum):
-    """The moment at which a query lets the model embed its far results."""
+    """The moment at which a query embeds its remote results, to rerank them by meaning."""
 
     NOW = auto()
-    """Before its final result."""
+    """Before the query's final result."""
     LATER = auto()
-    """Not at all. A page shows the order by words, and asks again with `RESUME`."""
+    """Not in this request. The web page shows the order by words, and asks again with `RESUME`."""
     RESUME = auto()
-    """Now, and without asking the peers again if the same request has just ended by `LATER`."""
+    """Now, and without asking the peers again if the same request has just run with `LATER`."""
 
 
 class PausedQueries:
-    """The latest queries whose order by meaning is still to come."""
+    """Cache of recent queries that have been ranked by words, and wait to be reranked by meaning."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
@@ -49,6 +49,7 @@ class PausedQueries:
         self._slot(request).store((self._monotonic(), resume))
 
     def get(self, request: QueryRequest) -> _Resume | None:
+        """Return the function that resumes the query for `request`, or None if it is missing or old."""
         paused = self._slot(request).value
         if paused is None:
             return None
@@ -56,18 +57,21 @@ class PausedQueries:
         return resume if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
 
     def _slot(self, request: QueryRequest) -> Slot[tuple[float, _Resume]]:
-        # A second try has what is left of the time, and "this week" begins later with each request.
+        # A retry has only the remaining time, and "this week" begins later with each request.
         day = request.since and request.since // DAY_MS
         return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS, since=day))
 
 
 def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:
-    """Decide how many hits to collect, here and from each peer. Meaning may lift one from below `limit`."""
+    """Return how many hits to collect, locally and from each peer.
+
+    For a long question it may exceed `limit`, because reranking by meaning can lift a lower hit.
+    """
     return max(limit, MAX_EMBEDDED_REMOTE_HITS) if question and question.is_long else limit
 
 
 class FarReranker:
-    """The far results of one query: peers' hits that are not stored, and the summaries of leads."""
+    """Reranker by meaning of one query's remote results: unstored hits of peers, and summaries of leads."""
 
     def __init__(self, meaning: MeaningSearch, state: QueryState, view: PeopleView) -> None:
         self._meaning = meaning
@@ -85,10 +89,11 @@ class FarReranker:
 
     @property
     def is_slow(self) -> bool:
+        """Whether reranking has to run the model, because some vectors are not cached."""
         return self.is_needed and not self._meaning.has_far_vectors(self._records_to_embed)
 
     async def rerank(self, store: Store) -> None:
-        """Rank all findings again. If the model fails, they keep their order and get the reason."""
+        """Rank all results again by meaning. If the model fails, keep their order and record the reason."""
         state = self._state
         question = self._state.embedding
         if question is None:
@@ -106,7 +111,10 @@ class FarReranker:
 
 
 def _list_far_records(state: QueryState, view: PeopleView) -> list[Record]:
-    """List the far results, the best first. For a few keywords, meaning counts too little to embed any."""
+    """List the remote results, the best first.
+
+    Return [] for a query of a few keywords, where meaning counts too little to embed any result.
+    """
     question = state.embedding
     if question is None or not question.is_long:
         return []

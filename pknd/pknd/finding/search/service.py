@@ -45,7 +45,7 @@ from pknd.storage.store.index.vocabulary import words_beginning_with
 _MATCHES_PER_SHOWN_HIT = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
 _SPARE_MATCHES_FOR_MEANING = 60
-"""Extra matches in the first pass: as many as meaning may push down."""
+"""Extra matches to collect in the first pass, as many as the ranking by meaning may push down."""
 _MAX_INLINE_MATCHES = 100
 """Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
 
@@ -96,7 +96,7 @@ class Queries:
                 yield update
 
     async def is_word_prefix(self, prefix: str) -> bool:
-        """Tell whether a word of the local texts begins with these letters."""
+        """Tell whether any word in the local texts begins with `prefix`."""
         return bool(await self._env.store.read(lambda db: words_beginning_with(db, prefix)))
 
     async def suggest_model(self) -> str:
@@ -110,6 +110,7 @@ class Queries:
     async def _run_query(
         self, request: QueryRequest, *, has_default_timeout: bool, rerank_timing: RerankTiming
     ) -> AsyncGenerator[QueryUpdate, None]:
+        """Run a query once, without a retry: search locally, ask the peers, and rerank by meaning."""
         if rerank_timing is RerankTiming.RESUME and (resume := self._paused_queries.get(request)):
             yield QueryUpdate(await resume(), final=True)
             return
@@ -123,7 +124,7 @@ class Queries:
         fan_out = QueryFanOut(self._env, self._unresponsive, timeout_ms)
         if peers and state.sent_to_peers is not None:
             query_id = self._env.random_bytes(16)
-            # In an order that does not say who asks.
+            # Sorted, so that the order does not reveal who asks.
             seen_hashes = tuple(
                 sorted(seen_hash(device, query_id) for device in (self._env.keys.device, *peers))
             )
@@ -136,7 +137,7 @@ class Queries:
                 timeout_ms=timeout_ms,
                 limit=hits_to_collect(state.embedding, request.limit),
             )
-            # From here, since loading a model must not use up the time of the peers.
+            # The timeout starts here, since loading a model must not use up the peers' time.
             asked_at_ms, is_changed = self._env.monotonic() * 1000, True
             effects = planner.start(recipients.candidates(state, request.limit, fan_out), asked_at_ms)
             with closing(fan_out):
@@ -181,7 +182,10 @@ class Queries:
     async def _undo_wrong_corrections(
         self, request: QueryRequest, state: QueryState, fan_out: QueryFanOut
     ) -> QueryState:
-        """Rank the answers again as typed, if one has the word. Asking again would tell what is missing."""
+        """Undo a spelling correction if a peer's hit has the word as typed, and rank the hits again.
+
+        The peers are not asked again, since that would tell them which words are missing here.
+        """
         if not await asyncio.to_thread(state.has_wrong_correction):
             return state
         as_typed_state, _ = await self._search_locally(replace(request, as_typed=True), is_local_only=False)
@@ -206,7 +210,7 @@ class Queries:
         view, holders = self._people.view, self._holders()
         # Before the search, which misses the items that arrive while it runs.
         arriving = self._are_items_arriving()
-        # What is read for the score is shown too, and sketches that were compared are compared again.
+        # Cache texts and comparisons of sketches, since both are needed again to show the hits.
         text_of, variants = cached_text_loader(self._text_of), Variants()
         is_typing = request.words_only and request.query.endswith("*")
         spare_matches = (
@@ -227,7 +231,7 @@ class Queries:
             parsed_query, item_filter = parse_request(
                 matcher, view, request, self._env.now(), self._recent_hits.claimed_names
             )
-            # The next key replaces the hits of an unfinished word, so they are not rescored.
+            # The next keystroke replaces the hits of an unfinished word, so they are not rescored.
             local = matcher.match(
                 parsed_query, item_filter, limit, rescore=not is_typing, in_comments=True, embedding=question
             )
@@ -264,6 +268,7 @@ class Queries:
     async def _wait_for_effects(
         self, planner: FanOut, state: QueryState, fan_out: QueryFanOut, deadline_ms: float
     ) -> list[Effect]:
+        """Wait for a peer's answer, a timer or the deadline, and return the effects from `planner`."""
         now = self._env.monotonic() * 1000
         wake_at_ms = min(planner.wake_at(now) or deadline_ms, deadline_ms)
         try:
@@ -325,7 +330,7 @@ class Queries:
 
 
 def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
-    """Stem the words in all languages of sketches, and without this computer's expansions."""
+    """Prepare a query for peers: stem its words in all languages of sketches, without local expansions."""
     query, plain = state.query, parse_query(state.query.text, STEMMERS)
     state.sent_to_peers = sent_part(
         plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)

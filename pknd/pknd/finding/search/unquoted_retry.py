@@ -1,4 +1,4 @@
-"""Second run of a search, without its quotes."""
+"""Retry of a search without its quotes, when the quoted phrases find nothing."""
 
 from __future__ import annotations
 
@@ -27,6 +27,7 @@ async def final_result(updates: Updates) -> QueryResult:
 
 
 async def query_with_retry(request: QueryRequest, run_query: _RunQuery) -> Updates:
+    """Yield a query's updates. If a query with quotes ends without hits, retry it without them."""
     async with aclosing(run_query(request)) as updates:
         async for update in updates:
             if update.final and not request.as_typed:

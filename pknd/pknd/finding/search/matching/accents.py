@@ -15,7 +15,10 @@ from pknd.storage.store.index.index import IndexReader
 
 
 def with_accent_variants(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
-    """Give each word the stems of its other spellings. An `index` limits them to those that it has."""
+    """Add to each query word the stems of its spellings with and without accents.
+
+    With an `index`, accented spellings are added only if it has them.
+    """
     stems: dict[str, frozenset[int]] = {}
     spellings: list[str] = []
     for term in (*query.terms, *query.excluded):
@@ -42,7 +45,7 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
 
 
 def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
-    """Return the further stems of words from the word lists, which have lost their accents."""
+    """Return the indexed stems of the accented spellings of `words`. The word lists have no accents."""
     candidates = [spelling for word in words for spelling in accented_spellings(word, langs)]
     indexed = index.indexed_stems(spelling.stem for spelling in candidates)
     return {
@@ -57,7 +60,7 @@ def _is_indexed(spelling: Respelling, index: IndexReader) -> bool:
 
 
 def _is_plausible_spelling(spelling: Respelling) -> bool:
-    """Accept a real word, and any spelling of letters that are no word without accents.
+    """Tell whether an accented spelling is a real word, or its letters without accents are no word.
 
     `arteria` is right as it is, and its false spelling with í has the stem of `arte`.
     """

@@ -41,9 +41,9 @@ if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 _MAX_MATCHES = 1_000
-"""Matches examined for one question. A note further down shares only common words with it."""
+"""Maximum number of matches examined for one question. Lower ones share only common words with it."""
 _MAX_COMPARED_BY_MEANING = 64
-"""Best matches by words whose vectors are read, beside the nearest vectors."""
+"""Number of top keyword matches that are compared by meaning, in addition to the nearest documents."""
 _MAX_SOLVED_QUESTIONS = 3
 _QUESTION_LENGTHS_SQL = (
     "SELECT doc, length FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'"
@@ -52,7 +52,10 @@ _OPERATORS_TO_SPACES = str.maketrans('"*-', "   ")
 
 
 class _ParsedQuestion(NamedTuple):
-    """A question's terms, with the documents of each. These and the statistics leave out `question_docs`."""
+    """Question parsed as a query, with the documents that contain each of its terms.
+
+    `docs_by_term` and `statistics` leave out the stored questions, which `question_docs` lists.
+    """
 
     query: Query
     statistics: Statistics
@@ -69,10 +72,10 @@ def find_answering_notes(
     is_eligible: Callable[[StoredRecord], bool],
     embedding: QueryEmbedding | None = None,
 ) -> list[LocalHit]:
-    """List the notes that may answer the question `title`, the best first, among those that count.
+    """List the notes that pass `is_eligible` and may answer the question `title`, the best first.
 
-    With the question's `embedding`, the rule by words serves only notes without vectors or in other
-    languages.
+    Given the question's `embedding`, notes are judged by meaning. Only notes without vectors or in other
+    languages are then judged by their words.
     """
     parsed = _parse_question(db, index, title, lang)
     if parsed is None:
@@ -161,7 +164,7 @@ def _parse_question(
 def _scores_by_words(
     index: IndexReader, parsed: _ParsedQuestion, relevances: Mapping[int, float]
 ) -> dict[int, float]:
-    """Score those matches that reach the threshold by words."""
+    """Score the matches by the words that they share with the question. Keep those that reach `BY_WORDS`."""
     terms = parsed.query.terms
     weights = parsed.statistics.weights()
     docs = np.array([*relevances], np.uint32)

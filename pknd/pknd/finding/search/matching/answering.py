@@ -1,4 +1,7 @@
-"""The items that count as knowledge, and the solved questions (SPEC, Search, Who knows what)."""
+"""Tests for which items count as their author's knowledge, and for solved questions.
+
+See SPEC, Search, Who knows what.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,12 @@ def is_enclosed(record: Record) -> bool:
 
 
 def shows_knowledge(record: Record) -> bool:
-    """Tell whether an item counts for its author. An enclosure or kept note may be another person's."""
+    """Tell whether an item counts as its author's knowledge. An enclosure or kept note may be another's."""
     return record.kind != "question" and not is_enclosed(record) and not is_kept_note(record)
 
 
 def is_solved(db: sqlite3.Connection, stored: StoredRecord, view: PeopleView) -> bool:
-    """Tell whether an item is a solved question. A stranger's does not count, since he could mark any."""
+    """Tell whether an item is a solved question. A stranger's is not, since strangers could mark any."""
     record = stored.record
     is_known = record.author in view.neighbours or record.audience in view.circles
     if record.kind != "question" or not is_known:

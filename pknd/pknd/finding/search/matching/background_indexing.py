@@ -118,7 +118,7 @@ class TextIndexer:
         wakeup = store.changes.wakeup(Topic.UNINDEXED)
         threads = background_threads(1, "pkn-index")
         try:
-            # A busy moment must not cut a text for good.
+            # Retry failed extractions, so that a busy moment does not leave a text truncated for good.
             if truncated_docs := await store.read(
                 lambda db: documents_failed_with(db, ExtractionProblem.BUSY, ExtractionProblem.READER)
             ):
@@ -137,7 +137,8 @@ class TextIndexer:
                     )
                     await self._on_false_sketch()
                 if any(document.file_to_extract is not None for document in texts):
-                    # Files may take hours in all. Other programs get the core for as long again.
+                    # Extracting all files may take hours. Sleep as long as this batch took, to leave the CPU
+                    # to other programs.
                     await asyncio.sleep(self._env.monotonic() - started_at)
         finally:
             threads.shutdown(wait=False, cancel_futures=True)

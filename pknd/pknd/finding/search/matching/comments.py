@@ -61,10 +61,9 @@ _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 class ScoredComment:
     """Comment that matches a query, with the `score` that it gives the item that it is on.
 
-    `trust_factor` is the factor for trust in its author, already included in `score`. `has_all_words` is
-    True if it has all
-    query words. `introducer` is the trusted person through whom the user knows the author. A trusted author
-    is their own introducer. It is None for the user's own comments and for those in the user's circles.
+    `trust_factor` weighs the trust in its author, and is already included in `score`. `introducer` is the
+    trusted person through whom the user knows the author. A trusted author is their own introducer. It is
+    None for the user's own comments and for those in the user's circles.
     """
 
     rowid: int

@@ -24,18 +24,21 @@ from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
 _COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
 _MIN_PART_CHARS, _MIN_STEM_CHARS = 3, 5
-"""A shorter stem stands in too many other words, as `reis` of Reise does in Einkaufspreis."""
+"""Minimum lengths of a part and a stem. Shorter stems occur by chance, as `reis` does in Einkaufspreis."""
 _INFLECTION_ENDING = re.compile("[aeo]?[nrst]?")
 _MAX_COMPOUNDS = 40
-"""Of one word, the shortest first."""
+"""Maximum number of compounds that one query word matches. The shortest are taken first."""
 _CHANGES_PER_RELOAD = 32
 _MAX_EXAMINED_WORDS = 2000
 _PART_SCORE_SHARE = 0.5
-"""Of the score that a text would have with the whole word."""
+"""Score of a match inside a compound, as a share of the score of a match of the whole word."""
 
 
 class CompoundFinder:
-    """Finder of compounds. It keeps the long words of the index as one string, until the index changes."""
+    """Finder of indexed compounds that contain a query word.
+
+    It caches the long words of the index as one string, until the index changes.
+    """
 
     def __init__(self) -> None:
         self._long_words_cache = Memo(1)
@@ -48,7 +51,7 @@ class CompoundFinder:
         if not (compounding_langs and query.content_terms and query.unquoted):
             return None
         terms = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
-        # A word of many texts weighs too little, and a long question has other words.
+        # Skip frequent words, which weigh too little. A long question has other words to match.
         max_frequency = max(limit, index.totals().documents // 4) if len(terms) <= MAX_QUERY_WORDS else 1
         terms = [
             term for term in terms if max(map(len, map(index.posting_list, term.stems))) < max_frequency
@@ -76,6 +79,7 @@ class CompoundFinder:
 
 
 def _find_compounds(word_list: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
+    """Yield the compounds in `word_list` (one word per line) that contain `word`, the shortest first."""
     stems = {stem for lang in langs for stem in unhashed_stems(word, lang) if len(stem) >= _MIN_STEM_CHARS}
     parts = {*stems, listed_form(word)} if len(word) >= _MIN_PART_CHARS else set()
     remainders: dict[str, str] = {}
@@ -111,7 +115,10 @@ def find_compound_hits(
     text_of: TextLoader,
     limit: int,
 ) -> dict[int, LocalHit]:
-    """Map documents to the hits that compounds add or lift. These stay below hits with the whole words."""
+    """Find the hits that match a query word only inside a compound, and return them by document number.
+
+    Only new hits and hits whose score rises are returned. They stay below hits with the whole words.
+    """
     whole_word_docs = set(index.documents_with_all(term.stems for term in query.content_terms))
     compound_docs = (
         set(index.documents_with_any(widened_query.stems - query.stems).tolist()) - whole_word_docs

@@ -38,4 +38,5 @@ def _word_list(lang: str) -> bytes:
 
 
 def _lookup_key(word: str, lang: str) -> str:
+    """Return the text to look for in the word list: the word, or its stem if inflected forms are missing."""
     return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _LANGUAGES_WITHOUT_FORMS else f'"{word}"'

@@ -1,4 +1,7 @@
-"""Checks of phrases and codes in the few passages that the index names for them."""
+"""Exact matching of quoted phrases and codes. A code is an email address or an identifier such as "v1.2".
+
+Only the few passages that the index names for a phrase or code are checked.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +31,11 @@ _CODE_MARKER = re.compile(r"[\d.@/:_]")
 _OPTION = re.compile(r"(?<!\S)--?\w+")
 _MAX_CODES = 3
 _MAX_TERMS = 16
-"""In a query with more terms a code is only a detail."""
+"""Maximum number of terms in a query whose codes are matched exactly. In a longer one a code is a detail."""
 
 
 class ExactPattern(NamedTuple):
-    """A phrase or a code: its normal words, their hashes, and the test of a text for it."""
+    """Phrase or code to match exactly: its normalised words, their hashes, and a test for a text."""
 
     words: tuple[str, ...]
     hashes: bytes
@@ -65,7 +68,7 @@ def _codes_in(query_text: str) -> tuple[ExactPattern, ...]:
 
 
 def as_typed_pattern(query: Query) -> ExactPattern:
-    """Seek all words of a query in their order, and its options such as `-n` with their dashes."""
+    """Make a pattern for a query's words in their order, and for options such as `-n` with dashes."""
     phrase = phrase_pattern(query.words)
     if "-" not in query.text:
         return phrase
@@ -92,14 +95,14 @@ def is_in_passages(pattern: ExactPattern, item: Item, passages: Sequence[str]) -
 
 
 def split_paragraphs(text: str) -> list[str]:
-    """Divide a text whose passages are not at hand."""
+    """Split a text into paragraphs, for use when the index has no passage boundaries for it."""
     return [f"{paragraph}\n\n" for paragraph in text.split("\n\n")]
 
 
 def find_passages(
     pattern: ExactPattern, item: Item, passages: PassageIndex, starts: PassageStarts, text: str
 ) -> tuple[int, int] | None:
-    """Return the first and the last passage of the first place with a phrase or code."""
+    """Return the numbers of the first and last passage of a phrase's or code's first occurrence, or None."""
     for first, last in passages.find(pattern.hashes, starts) if pattern.hashes else ():
         edges = pairwise(starts.chars[first : last + 2].tolist())
         if is_in_passages(pattern, item, [text[start:end] for start, end in edges]):
@@ -108,7 +111,10 @@ def find_passages(
 
 
 def is_indexed_text(text: str, starts: PassageStarts) -> bool:
-    """Tell whether the index has read this text. An import may have read it without its byte order mark."""
+    """Tell whether the index's passage offsets `starts` fit `text`, judging by its length.
+
+    They may not fit, since an import may have read the text without its byte order mark.
+    """
     length: int = starts.chars.item(-1)
     return len(text) == length or (
         len(text) < length and isinstance(text, PartialText) and text[:1] != "\ufeff"
@@ -118,7 +124,7 @@ def is_indexed_text(text: str, starts: PassageStarts) -> bool:
 def item_has_pattern(
     db: sqlite3.Connection, stored: StoredRecord, pattern: ExactPattern, text_of: TextLoader
 ) -> bool | None:
-    """Tell whether an item has a phrase or code. Return None if only a missing text could tell."""
+    """Tell whether an item contains a phrase or code. Return None if that depends on text that is missing."""
     item = body_of(stored.record)
     passages = passages_of(db, stored) if pattern.hashes else None
     if passages is not None and pattern.hashes not in passages.words:
@@ -150,6 +156,7 @@ def check_phrases(
 
 
 def _scan_for_pattern(item: Item, text: str | None, pattern: ExactPattern) -> bool | None:
+    """Search the title, excerpt and `text` without the index. Return None if missing text may match."""
     if pattern.occurs_in(item.title) or pattern.occurs_in(item.excerpt):
         return True
     if text and is_in_passages(pattern, item, split_paragraphs(text)):

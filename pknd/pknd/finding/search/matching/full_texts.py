@@ -50,7 +50,7 @@ def rescore_by_full_texts(
     bytes_left, vectors = MAX_TOTAL_BYTES, dict[int, TermVector]()
     for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
         record, item = hit.stored.record, body_of(hit.stored.record)
-        # The note of a bookmark is only a part of what it is found by.
+        # Skip bookmarks, since they are also found by the words of their web page.
         size = (
             0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
         )

@@ -1,4 +1,4 @@
-"""Check that a match has a word of the query. Among hashes of 24 bits, two words may have the same."""
+"""Check that a match really contains a query word. The index has 24-bit hashes, which can collide."""
 
 from __future__ import annotations
 
@@ -33,11 +33,14 @@ from pknd.storage.store.records.lookup import StoredRecord
 _MIN_ROOT_CHARS = 3
 _MAX_OTHER_ROOTS = 4
 _MAX_FALSE_MATCHES = 200
-"""Texts that one query reads in vain. Further matches must have a word in their word lists."""
+"""Maximum number of false matches whose texts one query reads. Later ones must pass by their word lists."""
 
 
 class CollisionCheck:
-    """The check for one query. Most matches pass by their word lists, and their texts are not read."""
+    """Check of one query's matches for hash collisions.
+
+    Most matches pass by their stored word lists, so their texts are not read.
+    """
 
     def __init__(self, query: Query) -> None:
         self._query = query
@@ -47,7 +50,7 @@ class CollisionCheck:
         self._false_matches = 0
 
     def is_real_match(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> bool:
-        """Tell whether an item has a reason to match. One whose text is missing may have."""
+        """Tell whether an item really has a query word. An item whose text is missing may pass unchecked."""
         # Related items are found by stems alone.
         if "" in self._words:
             return True
@@ -109,7 +112,7 @@ class CollisionCheck:
         return words.union(*map(umlauts, words))
 
     def _word_roots(self, lang: str) -> set[str]:
-        """Return letters that nearly all forms of the words have: `boundar` of boundary and boundaries."""
+        """Return substrings shared by nearly all forms of the words: `boundar` for boundary, boundaries."""
         if lang not in self._roots:
             words = self._words.union(self._query.expansion_words[:_MAX_OTHER_ROOTS])
             stems = (

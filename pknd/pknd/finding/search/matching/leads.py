@@ -1,4 +1,7 @@
-"""The index without the summaries of leads, for all that is no query of the user (SPEC, Leads)."""
+"""View of the index without the summaries of leads, who are friends of friends (SPEC, Leads).
+
+Everything but the user's queries uses this view.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +29,7 @@ class HiddenLeadsCache:
         self._cached: tuple[PeopleView, int, Exclusion] | None = None
 
     def index_without_leads(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
+        """Return the index without hidden leads' documents, except for opened or shared items."""
         if not view.leads:
             return IndexReader(db)
         mask, documents, length, languages = self._remainder(db, view)

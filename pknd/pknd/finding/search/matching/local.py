@@ -45,7 +45,7 @@ _ROW_BATCH_SIZE = 64
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING_MARGIN = 1e-9
 _SPARE_PASSERS_BY = 20
-"""Further matches of passers-by that are ranked. Then the search goes on among known people alone."""
+"""Number of passers-by's matches that are ranked beyond the limit. After that only known people's are."""
 _MAX_TEXTS_READ = 1000
 """Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
 
@@ -109,8 +109,8 @@ def _compute_statistics(
     else:
         frequencies = [excluded.frequency(term.stems, index, public_only=public_only) for term in query.terms]
     if len(query.terms) > MAX_QUERY_WORDS:
-        # A single letter in a long question is mostly somebody's initial, and no name such as C: how it is
-        # written says nothing.
+        # A single letter in a long question is usually an initial, not a name such as C. So its exact
+        # spelling gets no weight.
         positions = [position for position, term in enumerate(query.terms) if term.stems == term.local]
         for position in positions:
             frequencies[position] = totals.documents
@@ -136,7 +136,7 @@ def search_index(
     scored: Iterable[tuple[int, float]] | None = None,
     outsiders: OutsiderRanker | None = None,
 ) -> list[LocalHit]:
-    """Search the index, and return the exact best `limit` hits by rank.
+    """Search the index, and return the exact best `limit` hits by rank that pass the filter `wanted`.
 
     The rank combines text score, trust, ratings, and age at `wanted.now`, as weighted by `rank_weights`.
     `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
@@ -321,7 +321,7 @@ def _filter_matches(
     needs_text = bool(query.phrases or query.excluded_phrases)
     hashes = [*filter(None, map(phrase_hashes, query.phrases))]
     texts_read = 0
-    # Documents that the caller has scored have their reason, and a phrase is one.
+    # Documents that the caller has scored need no check for hash collisions, nor do matches of a phrase.
     collision_check = (
         CollisionCheck(query) if isinstance(matches, RankedMatches) and not query.phrases else None
     )

@@ -1,4 +1,4 @@
-"""The one matcher: for the user's queries, answers to peers, `who` and saved searches (SPEC, Search)."""
+"""Matcher shared by the user's queries, answers to peers, `who` and saved searches (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -39,18 +39,15 @@ if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 MAX_MATCHES = 4000
-"""Matches examined when most of them are copies."""
+"""Maximum number of matches to examine when most of them are duplicates."""
 SPARE_MATCHES = 10
-"""Extra matches in the first pass: as many as rescoring may push down."""
+"""Number of extra matches in the first pass, to replace those that rescoring pushes down."""
 _TEXT_ONLY = Weights({None: 1.0}, claim=1.0, ratings=0.0, age_share=0.0)
 
 
 @value_class
 class MatchResult:
-    """Hits, the best first.
-
-    The documents in `find_compound_hits` have a word of the query only within a compound.
-    """
+    """Hits of a query, best first. Documents in `compound_docs` have a query word only inside a compound."""
 
     hits: Sequence[LocalHit]
     statistics: Statistics
@@ -60,7 +57,7 @@ class MatchResult:
 
 @value_class
 class Matcher:
-    """Search of one snapshot of the index. Without a `view` it ranks by the texts alone."""
+    """Search engine over one snapshot of the index. Without a `view` of people it ranks by text alone."""
 
     db: sqlite3.Connection
     index: IndexReader
@@ -73,7 +70,7 @@ class Matcher:
     excluded: ExcludedDocuments | None = None
     finds_leads: bool = False
     index_without_leads: Callable[[], IndexReader] | None = None
-    """The user's index without leads, if `index` has them."""
+    """Function that returns the user's index without leads. It is set only if `index` includes them."""
 
     def parse_query(
         self, query_text: str, filters: ItemFilter, limit: int, *, as_typed: bool, is_remote: bool = False
@@ -109,7 +106,7 @@ class Matcher:
         in_comments: bool = False,
         embedding: QueryEmbedding | None = None,
     ) -> MatchResult:
-        """Find at least the best `limit` items. `embedding` is the embedding for a search by meaning."""
+        """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
         db, text_of, query = self.db, self.text_of, parsed_query.query
         match_by_words = partial(
             Matcher._match_by_words,
@@ -207,7 +204,10 @@ class Matcher:
 
 
 def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> MatchResult:
-    """Give each item the better of two scores. These compare by their relevance, as peers' hits do."""
+    """Merge two results, giving each item its better score.
+
+    The scores are compared by relevance, as those of peers' hits are.
+    """
     scale = sum(with_leads.statistics.weights()) / (sum(without_leads.statistics.weights()) or 1.0)
     hits = {hit.stored.rowid: hit for hit in with_leads.hits}
     for hit in without_leads.hits:
@@ -225,7 +225,7 @@ def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> M
 
 
 class MatcherFactory:
-    """Maker of matchers, with their shared caches. `withheld` lists the items whose texts never came."""
+    """Factory of matchers, with their shared caches. `withheld` lists items whose texts never arrived."""
 
     def __init__(self, withheld: Callable[[], Mapping[int, Cid]] = lambda: NONE_WITHHELD) -> None:
         self._withheld = withheld
@@ -243,7 +243,7 @@ class MatcherFactory:
         *,
         leads: bool = False,
     ) -> Matcher:
-        """Search all that the user has, with or without `leads`, and rank by trust and ratings too."""
+        """Make a matcher for all the user's items, with or without `leads`. Trust and ratings count too."""
         index_without_leads = partial(self.hidden_leads.index_without_leads, db, view)
         excluded = self._exclusions.find_excluded(db, view.search_distances, withheld := self._withheld())
         return Matcher(
@@ -263,7 +263,7 @@ class MatcherFactory:
     def for_subset(
         self, db: sqlite3.Connection, subset: DocumentSubset, text_of: TextLoader, *, leads: bool = False
     ) -> Matcher:
-        """Search as if the home held only a subset, and had no trust, ratings or comments."""
+        """Make a matcher that sees only a subset of the documents, and no trust, ratings or comments."""
         return Matcher(
             db,
             RestrictedIndex(db, subset),
@@ -283,7 +283,7 @@ def matching_passages(
     text_of: TextLoader,
     embedding: QueryEmbedding | None = None,
 ) -> dict[Cid, Passage | None]:
-    """Pick each item's passage, by the form in which it has the query's words."""
+    """Pick the passage to show for each item, also if it has a query word in a compound or as two words."""
     by_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
     for stored in items:
         split_compounds = tuple(word for word in parsed_query.split_compounds if stored.rowid in word.docs)

@@ -1,4 +1,7 @@
-"""Rank of authors beyond the horizon: supplied by a friend, or passers-by (SPEC, Search, The final rank)."""
+"""Ranking of items by authors beyond the horizon (SPEC, Search, The final rank).
+
+An item that a friend supplied ranks by that friend. Other strangers rank last, as passers-by.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,16 @@ from pknd.storage.store.records.supplied import copy_of
 
 @value_class
 class OutsiderRanker:
+    """Adjuster of the ranks of hits whose authors are beyond the user's horizon."""
+
     db: sqlite3.Connection
     view: PeopleView
     weights: Weights
     with_leads: bool = True
-    """A partner stands behind a lead's items, as only in a query."""
+    """Whether the peer who named a lead counts as the supplier of the lead's items. Only queries set this."""
 
     def adjust_rank(self, rank: Rank, stored: StoredRecord, supplier: AuthorId | None = None) -> Rank:
-        """Correct the rank of a hit if its author is beyond the horizon. `supplier` has just given it."""
+        """Adjust a hit's rank if its author is beyond the horizon. `supplier` has just sent the hit."""
         record, view = stored.record, self.view
         if record.author in view.search_distances or record.audience in view.circles:
             return rank

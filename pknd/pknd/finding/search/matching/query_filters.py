@@ -145,6 +145,7 @@ def passes_filter(filters: ItemFilter, record: Record) -> bool:
 
 
 def _record_date(record: Record) -> str:
+    """Return a record's date as YYYY-MM-DD: the date that it states, or else the day when it was written."""
     time = record.time if record.dated is None else record.dated
     try:
         moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time)

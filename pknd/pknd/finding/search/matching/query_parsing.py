@@ -36,7 +36,7 @@ _MAX_STEMS = 6
 _MAX_DOCUMENTS = 6
 """Maximum number of a stem's documents, newest first, that are read to find how the word is spelt."""
 MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
-"""Bounds on a peer's query. Two hundred prefixes would take seconds."""
+"""Limits on the number and length of prefixes in a peer's query. Two hundred prefixes would take seconds."""
 _MAX_FILTERED_DOCUMENTS = 200
 _MAX_CONTEXT_TERMS = 8
 _MAX_SCANNED_CHARS = 20_000
@@ -107,12 +107,12 @@ def _suggest_spelling(
 ) -> SpellingCandidate | None:
     variants_by_stem = stems_of_typo_variants(word, langs)
     docs = {stem: index.documents_with_any([stem]) for stem in index.indexed_stems(variants_by_stem)}
-    # The share of each other word's documents: a rare word says most.
+    # Add up the share of each other query word's documents that have the stem. A rare word says most.
     context_fit = {
         stem: sum(float(are_among(term_docs, docs[stem]).mean()) for term_docs in context if len(term_docs))
         for stem in docs
     }
-    # Last by what the word is, so that the same is said each time.
+    # Break ties by the word itself, so that the suggestion is the same each time.
     ordered = sorted(docs, key=lambda stem: (-context_fit[stem], -len(docs[stem]), variants_by_stem[stem]))
 
     @cache
@@ -157,17 +157,14 @@ def _searchable_texts(db: sqlite3.Connection, stored: StoredRecord, text_of: Tex
 
 @value_class
 class ParsedQuery:
-    """Parsed query, with spelling suggestions (`suggestions`).
-
-    Those in `corrections` are applied to `query`.
-    """
+    """Parsed and expanded query, with spelling `suggestions`. The `corrections` are applied to `query`."""
 
     query: Query
     split_compounds: Sequence[SplitCompound] = ()
     suggestions: tuple[Suggestion, ...] = ()
     corrections: tuple[Suggestion, ...] = ()
     widened_query: Query | None = None
-    """The query with the compounds that have its words, if there are any."""
+    """Query that also matches the compounds containing its words, or None if there are no such compounds."""
     unknown_words: Collection[str] = ()
     """The typed words that the index lacks."""
 
@@ -187,7 +184,8 @@ def parse_and_expand(
 ) -> ParsedQuery:
     """Parse a query that has no filters, and add prefixes, accents, compounds and spelling corrections.
 
-    A query `is_remote` if a peer sent it. `with_suggestions` also seeks the spellings that are only offered.
+    `is_remote` means that a peer sent the query. `with_suggestions` also finds spellings that are offered to
+    the user but not applied.
 
     Raises:
         BadQuery: the query cannot be parsed.
@@ -210,11 +208,11 @@ def parse_and_expand(
     unknown = [word for word in unknown if all(word != compound.word for compound in split_compounds)]
     if widened_query := widen(query) if widen else None:
         unknown = [word for word in unknown_words(widened_query, index) if word in unknown]
-    # More unknown words are another language or subject, and no slips.
+    # More unknown words mean another language or subject, not typos.
     may_correct = not as_typed and len(unknown) <= MAX_CORRECTED_WORDS
     words_to_check = unknown if with_suggestions else _possible_typos(query, unknown) if may_correct else []
     candidates = suggest_spellings(db, index, query, words_to_check, langs, filters, text_of)
-    # A prefix is no slip. Its whole word may stand in a text that only a peer has.
+    # A prefix is not a typo. Its whole word may occur in a text that only a peer has.
     whole_words = [word for word in candidates if word.suggestion.word not in completions]
     corrections = _pick_corrections(query, whole_words) if may_correct else ()
     for typo in corrections:
@@ -234,7 +232,7 @@ def parse_and_expand(
 
 
 def _possible_typos(query: Query, unknown: Sequence[str]) -> list[str]:
-    """Leave out the words that are never corrected. Seeking their spellings would double an answer's cost."""
+    """Return the `unknown` words that could be corrected. Checking all would double the cost of an answer."""
     unquoted_words = {term.word for term in query.unquoted}.intersection(unknown)
     return [
         word

@@ -90,7 +90,7 @@ class Ratings:
         if not self.has_ratings:
             return ()
         if self._is_scan_complete is None:
-            # Once for a query, whatever comes out.
+            # Scan only once per query, whatever the result.
             self._is_scan_complete = self._scan_rated_items()
         if not self._is_scan_complete:
             return frozenset(docs)
@@ -131,6 +131,7 @@ class Ratings:
         ).fetchall()
 
     def _load_all_ratings(self) -> Mapping[bytes, list[_Rating]]:
+        """Load and cache the current ratings by all known people, grouped by item."""
         if self._ratings_by_item is None:
             by_item: dict[bytes, list[_Rating]] = defaultdict(list)
             rows = select_in(

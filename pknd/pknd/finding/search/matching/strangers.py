@@ -80,7 +80,7 @@ class ExclusionCache:
         Also exclude the `withheld` document numbers, whose text no peer supplies. Return None if there is
         nothing to exclude, or if too few documents would remain.
         """
-        # Not by how many documents there are: an edit need not change that.
+        # Compare the change counter, not the number of documents, which an edit need not change.
         change_count, cached = index_change_count(db), self._cached
         if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
             return cached[3]

@@ -31,8 +31,7 @@ FIRST_READ_BYTES = 512 * 1024
 MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
 TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
-"""Function that returns the visible text of an item, at most its first `FIRST_READ_BYTES`; None if it is not
-here."""
+"""Function that returns an item's visible text, at most its first `FIRST_READ_BYTES`, or None if missing."""
 
 
 class PartialText(str):
@@ -42,23 +41,24 @@ class PartialText(str):
 
 
 class TextPrefix(PartialText):
-    """The first `FIRST_READ_BYTES` of a text, with the function that reads all that the index has."""
+    """First `FIRST_READ_BYTES` of a long text. `read_all` loads as much of the text as the index covers."""
 
     read_all: Callable[[sqlite3.Connection], str | None]
 
 
 class ScannedPages(PartialText):
-    """The recognised words of a document that is not here. Its sketch has those of its typed pages."""
+    """Recognised (OCR) words of a document whose file is missing. Its sketch covers its typed pages."""
 
     __slots__ = ()
 
 
 def is_searchable(text: str | None) -> bool:
-    """Tell whether this computer has all the words of a text that any index would have."""
+    """Tell whether the locally available text has all the words that any peer's index could have for it."""
     return text is not None and (isinstance(text, TextPrefix) or not isinstance(text, PartialText))
 
 
 def load_full_text(db: sqlite3.Connection, text: str) -> str:
+    """Load the rest of `text` if it is a `TextPrefix`. Return any other text unchanged."""
     return (text.read_all(db) or text) if isinstance(text, TextPrefix) else text
 
 
@@ -70,7 +70,7 @@ class ItemTextReader:
         self._files = files
 
     def read_text(self, db: sqlite3.Connection, stored: StoredRecord) -> str | None:
-        """Return the visible text of an item; None if it is not here."""
+        """Return the visible text of an item, or None if it is not stored locally."""
         return self._read(db, stored, in_full=False)
 
     def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
@@ -116,7 +116,10 @@ def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: R
 
 
 def indexed_item(db: sqlite3.Connection, stored: StoredRecord) -> Item:
-    """Return an item in the language of its index entries. A recording has that of its recognised words."""
+    """Return an item's body with the language in which it was indexed.
+
+    For a recording that is the language of its recognised words.
+    """
     if (item := body_of(stored.record)).lang is not None or recognition_kind_of(stored.record) is None:
         return item
     row = db.execute("SELECT lang FROM document WHERE doc = ?", (stored.rowid,)).fetchone()

@@ -31,13 +31,18 @@ from pknd.storage.store.index.term_vectors import (
 from pknd.storage.store.records.lookup import StoredRecord
 
 _IN_TEXT_BOOST, _IN_TITLE_BOOST, _WHOLE_TITLE_BOOST = 2.0, 2.5, 5.0
-"""Leads, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
+"""Score boosts, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
 _MAX_EXAMINED_TEXTS = 64
-"""The newest texts with all the words. There is no limit for a query whose dashes may hide its text."""
+"""Number of texts with all the query's words, newest first, that are checked for the word order.
+
+There is no limit for a query with dashes, since these may exclude the very text that it was pasted from.
+"""
 _MIN_SCORE = 1e-6
 
 
 class WordOrderBooster:
+    """Score booster for items that contain a query exactly as typed, in their title or their text."""
+
     def __init__(self, query: Query, statistics: Statistics) -> None:
         self._query, self._statistics = query, statistics
         self._pattern = as_typed_pattern(query)
@@ -51,7 +56,7 @@ class WordOrderBooster:
         )
 
     def boost_for(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> float:
-        """Return what an item adds to its text score for having the query as typed."""
+        """Return the amount to add to an item's text score for containing the query as typed, or 0."""
         item, pattern = body_of(stored.record), self._pattern
         if not pattern.hashes:
             return 0.0
@@ -77,9 +82,9 @@ class WordOrderBooster:
         text_of: TextLoader,
         ranker: Callable[..., list[LocalHit]],
     ) -> list[LocalHit]:
-        """Give the hits their leads, and add the items that only their lead brings up.
+        """Boost the hits that contain the query as typed, and add the items that only this boost brings up.
 
-        `ranker` ranks the `scored` documents for a query.
+        `ranker` takes a query and `scored` documents, and returns ranked hits.
         """
         query = self._query
         hits = [*hits, *self._find_phrase_hits(db, index, hits, ranker)]
@@ -117,7 +122,7 @@ class WordOrderBooster:
     def _word_order_candidates(
         self, db: sqlite3.Connection, index: IndexReader, known_docs: set[int]
     ) -> set[int]:
-        """Pick the documents that may have the words in a row, among the `known_docs` ones and beyond."""
+        """Pick the documents that may have the query's words in a row, from `known_docs` and the index."""
         query, hashes = self._query, self._pattern.hashes
         if self._is_phrase or not self._order_matters:
             return known_docs if self._order_matters else set()
@@ -144,7 +149,7 @@ class WordOrderBooster:
         hits: Sequence[LocalHit],
         ranker: Callable[..., list[LocalHit]],
     ) -> list[LocalHit]:
-        """Find phrases without stems: those of stop words, and those whose accents decide their stems."""
+        """Find phrases that stems miss: phrases of stop words, and phrases whose stems depend on accents."""
         query = self._query
         if not (hashes := max(map(phrase_hashes, query.phrases), key=len, default=b"")):
             return []

@@ -49,11 +49,10 @@ _SAMPLE_PARAGRAPHS = 50
 class PendingDocument:
     """Current state of a document that waits to be reindexed.
 
-    `is_fully_indexed`: the index has all words of its text. `is_on_disk`: the text is on the disk. `text`:
-    the raw text.
-    `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
-    such as a PDF. `earlier_extraction`: the text of an earlier extraction. `recognised`: those recognised in
-    its file.
+    `is_fully_indexed`: the index has all words of its text. `is_on_disk`: the text is stored locally. `text`:
+    the raw text. `outdated`: its index entries were made by older rules. `extracted`: the text extracted from
+    its file, such as a PDF. `earlier_extraction`: the text that was extracted before. `recognised`: the words
+    recognised in its file.
     """
 
     doc: int
@@ -79,8 +78,7 @@ class PendingDocument:
 
 @value_class
 class IndexChange:
-    """Update of a document's index entries: a full rewrite (`is_rewrite`), or the terms `added` and
-    `dropped`.
+    """Update of a document's index entries: a full rewrite, or the terms `added` and `dropped`.
 
     `is_sketch_false` is true if the sketch of words in the record does not match the real text.
     """
@@ -114,9 +112,7 @@ def load_pending_documents(
 def _load_batch(
     db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, only_these: bool
 ) -> list[PendingDocument]:
-    """Load the newest waiting documents: only those in `docs` if `only_these` is true, else only the
-    others.
-    """
+    """Load the newest waiting documents: those in `docs` if `only_these` is true, else all but those."""
     rows = db.execute(
         "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
@@ -170,7 +166,7 @@ def _load_batch(
 
 
 def _with_language(record: Record, recognised: RecognisedText) -> Record:
-    """Give a file that states no language that of its recognised words."""
+    """Return the record with the language of its recognised words, if its file states no language."""
     if not recognised.parts or (item := body_of(record)).lang is not None:
         return record
     sample = " ".join(paragraph.text for paragraph in recognised.paragraphs[:_SAMPLE_PARAGRAPHS])
@@ -229,7 +225,7 @@ def _compute_change(
 ) -> IndexChange:
     item = document.record.body
     if text is not None and document.recognised.parts:
-        # The typed pages of a file that is not here are known by its sketch.
+        # If the file is missing, its sketch supplies the words of its typed pages.
         typed_classes = sketch.classes if sketch is not None and document.extracted is None else {}
         return IndexChange(
             document, replace(text, classes={**typed_classes, **text.classes}), is_rewrite=True
@@ -244,7 +240,7 @@ def _compute_change(
     if document.outdated and (text is not None or not document.is_fully_indexed):
         return IndexChange(document, text, is_rewrite=True)
     if document.is_fully_indexed or not isinstance(item, Item):
-        # The words of a text that has gone are known only to the index. One that is here may lack its vector.
+        # Only the index knows the words of a removed text. A stored text may still lack its vector.
         return IndexChange(document, text, is_rewrite=document.is_fully_indexed and not document.is_on_disk)
     record = without_sketch(document.record) if document.doubted else document.record
     before = terms_of(record, sketch=sketch)

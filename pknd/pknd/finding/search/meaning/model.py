@@ -28,7 +28,7 @@ _ANSWER_TIMEOUT_SECONDS = 3.0
 """Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
 _FAR_BATCH_SIZE = 8
 _MAX_FAR_VECTORS = 2000
-"""Remembered vectors of far results: 3 MB with the named models."""
+"""Maximum number of cached vectors of far (remote) results: 3 MB with the named models."""
 _DECOY_COUNT = 32
 _UNRELATED_TEXTS = (
     "The soup needs more salt and a little pepper.",
@@ -78,11 +78,11 @@ class Model:
         return QueryEmbedding(text, embedded.vector, self.index, self._calibration)
 
     def has_far_vectors(self, records: Sequence[Record]) -> bool:
-        """Tell whether `embed_far_results` would need no work of the model."""
+        """Tell whether the vectors of all `records` are cached, so that the model has no work to do."""
         return all(self._far_vector_cache.slot(record.id).value is not None for record in records)
 
     async def embed_far_results(self, records: Sequence[Record]) -> dict[Cid, Floats]:
-        """Embed the titles and excerpts of far results, outside the index. Raises as `embed_query` does."""
+        """Embed the titles and excerpts of remote results, outside the index. Raises like `embed_query`."""
         slots = {record.id: self._far_vector_cache.slot(record.id) for record in records}
         vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
         while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH_SIZE]:

@@ -1,4 +1,4 @@
-"""The offer of the English model, which a home gets once: beside a question that the user asks or reads."""
+"""One-time offer of the English embedding model, shown beside a question that the user asks or reads."""
 
 from __future__ import annotations
 
@@ -19,12 +19,14 @@ from pknd.storage.store.store import Store
 
 
 class ModelOffers:
+    """Service that decides when to offer the embedding model, and remembers that it has been offered."""
+
     def __init__(self, store: Store, meaning: MeaningSearch) -> None:
         self._store = store
         self._meaning = meaning
 
     async def take_offer(self, request: ModelOfferRequest) -> ModelOffer:
-        """Tell whether to offer the model beside an item, and remember it. Raises DomainError."""
+        """Tell whether to offer the model beside an item, and record the offer. Raises DomainError."""
         if not self._meaning.is_off:
             return ModelOffer(due=False)
         offered_for, question_id = await self._store.read(partial(_load_offer_state, ref=request.item))
@@ -40,6 +42,7 @@ class ModelOffers:
         return ModelOffer(due=True)
 
     async def dismiss(self) -> None:
+        """Record that the model is never to be offered again."""
         await self._store.write(partial(MODEL_OFFERED.put, value=b""))
 
 

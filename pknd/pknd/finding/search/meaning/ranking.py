@@ -117,7 +117,7 @@ class QueryEmbedding:
     def blend_with_far_hits(
         self, db: sqlite3.Connection, hits: Sequence[LocalHit], far_vectors: Mapping[Cid, Floats | None]
     ) -> list[LocalHit]:
-        """Rank all hits again, with the vectors of far ones. A far hit with None gains nothing by meaning."""
+        """Rank all hits again, with the vectors of remote hits. A hit with None gains nothing by meaning."""
         cosines = {
             cid: float(vector @ self._vector) for cid, vector in far_vectors.items() if vector is not None
         }
@@ -134,7 +134,7 @@ class QueryEmbedding:
     def _blend_all(
         self, db: sqlite3.Connection, hits: Sequence[LocalHit], coverage: float, mean_cosine: float
     ) -> list[LocalHit]:
-        """Set the scales of the query and rank by them. `coverage` is the share of hits that have vectors."""
+        """Set up the blend of both scores, and rank by it. `coverage` is the share of hits with vectors."""
         cosines = [cosine for hit in hits if (cosine := self._cosine(hit.stored)) is not None]
         if not cosines:
             return [*hits]
@@ -154,10 +154,7 @@ class QueryEmbedding:
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
     def blend_score(self, db: sqlite3.Connection, stored: StoredRecord, keyword_score: float) -> float:
-        """Combine an item's keyword score `keyword_score` with its score for meaning.
-
-        Call `blend_hits` first.
-        """
+        """Combine an item's keyword score with its score for meaning. Call `blend_hits` first."""
         if self._blend is None:
             return keyword_score
         if stored.rowid:
@@ -167,7 +164,7 @@ class QueryEmbedding:
         return sum(parts)
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
-        """Return the cosines of the nearest documents, and of those `docs` that have vectors."""
+        """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""
         self._cache_cosines(db, {*docs, *next(self.index.nearest(db, self._vector))})
         return self._cosines
 
@@ -189,8 +186,7 @@ class QueryEmbedding:
         keyword_passage: Passage | None,
         text_of: TextLoader,
     ) -> Passage | None:
-        """Choose the passage to show for a hit: the one nearest in meaning, or the keyword match
-        `keyword_passage`.
+        """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`.
 
         `keyword_passage` wins if the query is short or has a quoted phrase, or if it has most of the query's
         words.

@@ -110,14 +110,14 @@ class MeaningSearch:
         return None if model is None else model.embedding_of_item(db, doc)
 
     def has_far_vectors(self, records: Sequence[Record]) -> bool:
-        """Tell whether these far results are embedded already."""
+        """Tell whether the vectors of all these remote results are already cached."""
         model = None if self._session is None else self._session.model
         return model is not None and model.has_far_vectors(records)
 
     async def embed_far_results(
         self, embedding: QueryEmbedding, records: Sequence[Record]
     ) -> dict[Cid, Floats] | str:
-        """Embed far results with the model of `embedding`, or return the reason why that failed."""
+        """Embed remote results with the model that made `embedding`, or return the reason why that failed."""
 
         async def embed(model: Model) -> dict[Cid, Floats] | str:
             return (
@@ -127,7 +127,7 @@ class MeaningSearch:
         return _MODEL_CHANGED if self._session is None else await self._session.with_model(embed)
 
     async def embed_question(self, title: str, lang: str) -> QueryEmbedding | None:
-        """Embed a question for suggestions. Return None if the rule by words has to serve."""
+        """Embed a question's title to find notes that answer it. Return None if keywords must be used."""
         session = self._session
         if session is None or self._model_for(lang) is None:
             return None
@@ -135,12 +135,13 @@ class MeaningSearch:
         return None if isinstance(result, str) else result
 
     def embedding_of_question(self, db: sqlite3.Connection, doc: int, lang: str) -> QueryEmbedding | None:
-        """Do the same for a stored question, once its vector is ready."""
+        """Return a stored question's embedding, or None if no model suits `lang` or it is not ready."""
         model = self._model_for(lang)
         return None if model is None else model.embedding_of_question(db, doc)
 
     @property
     def helps_suggestions(self) -> bool:
+        """Whether a model is running that can help to suggest notes as answers to questions."""
         return self._model_for(SUGGESTION_LANGUAGE) is not None
 
     def _model_for(self, lang: str) -> Model | None:

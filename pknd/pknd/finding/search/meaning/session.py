@@ -22,7 +22,7 @@ from pknd.storage.store.store import Store
 
 T = TypeVar("T")
 _MIN_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 10.0, 24 * 3600.0
-"""Pauses after failures grow fourfold, since each try may download the whole model."""
+"""Limits of the backoff after a failure. It grows fourfold, since each try may download the whole model."""
 _DISK_CHECK_SECONDS = 60.0
 DISK_FULL_MESSAGE = "max_disk or the disk is full, so new texts are found by their words only"
 
@@ -69,7 +69,7 @@ class ModelSession:
         return await self.with_model(lambda model: model.embed_query(text))
 
     async def with_model(self, work: Callable[[Model], Awaitable[T]]) -> T | str:
-        """Let the model do a query's work, or return a message that says why that is not possible."""
+        """Call `work` with the model and return its result, or a message that says why that failed."""
         try:
             if await self._is_reloading():
                 async with asyncio.timeout(LOAD_TIMEOUT_SECONDS):

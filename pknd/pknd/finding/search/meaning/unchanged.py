@@ -36,7 +36,7 @@ def find_unchanged_passages(
     """
     rows = np.frombuffer(sentences, sentence_dtype(width))
     if rows["start"].tolist() != [start for start, _ in old]:
-        # Another release has cut the sentences.
+        # Another release split the text into different sentences.
         return {}
     by_first_sentence: dict[str, tuple[list[str], PassageEmbedding]] = {}
     for number in np.unique(rows["vector"]).tolist():

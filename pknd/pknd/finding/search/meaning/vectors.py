@@ -26,10 +26,12 @@ _MAX_STALE_SHARE = 0.25
 
 
 def pack_vector(vector: Floats) -> bytes:
+    """Quantise a vector to one signed byte per dimension."""
     return bytes(np.rint(vector * (127 / np.abs(vector).max())).astype(np.int8).tobytes())
 
 
 def normalise(vectors: Floats) -> Floats:
+    """Scale a vector, or each row of a matrix, to length 1."""
     lengths = np.sqrt(np.einsum("...i,...i", vectors, vectors))
     scaled: Floats = vectors / np.maximum(lengths, 1e-9)[..., None]
     return scaled

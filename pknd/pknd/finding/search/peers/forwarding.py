@@ -50,7 +50,7 @@ class Forwarder:
         self._recent_hits = recent
 
     async def forward(self, recipients: Sequence[Connection], ask: m.Ask) -> m.Answers:
-        """Forward a query to as many of `recipients` as its budget allows, and return their best hits."""
+        """Forward a query to as many `recipients` as its budget allows, and return their best hits."""
         total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
         recipients, is_cut = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
         budget = total_budget.divided(len(recipients))
@@ -99,10 +99,11 @@ class Forwarder:
             fan_out.give_up()
 
     def choose_peers(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
-        """List the peers that a query has not reached, first those who know other authors.
+        """List the peers that a query has not reached, starting with those that know other authors.
 
-        A stranger's query goes to none. Otherwise any stranger could send queries to all of the user's peers.
-        No query goes on to colleagues: their public items are here, and the asker has not chosen them.
+        A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
+        peers. No query is forwarded to colleagues: their public items are stored locally, and the asker has
+        not chosen them.
         """
         view, seen_hashes = self._people.view, set(ask.seen)
         if (
@@ -130,7 +131,10 @@ class Forwarder:
 def _score_hits(
     db: sqlite3.Connection, peer_hits: Sequence[PeerHit], ask: m.Ask
 ) -> list[tuple[PeerHit, float]]:
-    """Return the hits that match and may be passed on, with their text scores. An item's best comes last."""
+    """Return the hits that match and may be passed on, with their text scores.
+
+    They are sorted so that the best of several hits for one item comes last.
+    """
     query, statistics = query_of(ask)
     obsolete_ids, weight = find_obsolete_ids(db, (hit.record for hit in peer_hits)), sum(statistics.weights())
     scored_hits = []

@@ -35,6 +35,8 @@ from pknd.storage.store.sources.web_pages import web_page_stems
 
 
 class PeerHitMerger:
+    """Service that scores and ranks the hits in peers' answers, and adds them to a query's results."""
+
     def __init__(
         self,
         env: Environment,
@@ -102,7 +104,7 @@ class PeerHitMerger:
             record, cid = hit.record, hit.record.id
             stored, old_rank = stored_by_id.get(cid) or _wrap_unstored(record, now), state.ranks.get(cid)
             if not stored.shown and record.author in view.leads and not stored.scope:
-                # A lead's version of another person's page counts at the peer, though not here.
+                # A lead's version of another person's page is valid at the peer, though not locally.
                 stored = _wrap_unstored(record, now)
             if cid in obsolete_ids or not (stored.head and stored.shown) or record.author in view.blocked:
                 continue
@@ -135,7 +137,7 @@ class PeerHitMerger:
             )
             rank = outsiders.adjust_rank(rank, stored, supplier)
             if claim and record.author != peer:
-                # A claim must not borrow the standing of a nearer author.
+                # A peer's claimed score must not profit from the higher trust in the item's author.
                 rank = min(rank, outsiders.rank_by_supplier(rank, peer), key=lambda factors: factors.score)
             # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
             is_estimate = record.author in view.leads and cid not in state.peer_claims
@@ -145,7 +147,10 @@ class PeerHitMerger:
 
 
 def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:
-    """Strip a hit of the claims that do not count. A peer `is_known` as a friend or colleague."""
+    """Remove from a peer's hit the claims that cannot be trusted, such as its score and confirmed phrases.
+
+    `is_known` means that the peer is a friend or colleague.
+    """
     sent_query, detail = state.sent_to_peers[0] if state.sent_to_peers else state.query, hit.detail
     if len(sent_query.phrases) < len(state.query.phrases) and not (
         detail and sent_query.text == state.query.text
@@ -163,7 +168,7 @@ def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) 
 
 
 class _Scorer:
-    """Text scores of peers' hits: by the holder's claim, or else by the text or sketch."""
+    """Scorer of peers' hits. It uses the score that the peer claims, or else the text or sketch."""
 
     def __init__(self, db: sqlite3.Connection, state: QueryState, view: PeopleView) -> None:
         self._db, self._state, self._view = db, state, view

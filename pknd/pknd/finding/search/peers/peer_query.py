@@ -48,7 +48,11 @@ class PeerHit:
 
 @value_class
 class AnswerPart:
-    """A verified part of a peer's answer, with the time of its arrival and the message's flags."""
+    """Verified part of a peer's answer, with the time of its arrival.
+
+    `has_more`: a second part follows. `is_partial`: one of the peer's own peers did not answer.
+    `is_cut_by_budget`: the query's budget left out one of them.
+    """
 
     hits: Sequence[PeerHit]
     time: int
@@ -146,7 +150,8 @@ async def ask_peer(
     # The peer need not send more parts than are read.
     async with aclosing(connection.stream(message, timeout_s=timeout_s)) as replies:
         first = await anext(replies, None)
-        # Beside the first part, since fetching its records would delay this one by a round trip.
+        # Read the second part concurrently, since fetching the first part's records would delay it by a round
+        # trip.
         second_part = asyncio.create_task(read_second_part())
         try:
             if part := await verify_part(first, is_forwarded=False):
@@ -186,6 +191,7 @@ def trim_to_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]
 async def _resolve_hits(
     env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
+    """Turn the hits of an answer into `PeerHit`s. Fetch and verify records that are not stored locally."""
     if not hits:
         return []
     stored_records = await env.store.read(
@@ -237,7 +243,7 @@ def decode_valid_records(blocks: Iterable[bytes]) -> list[Record]:
 def _verify_fetched(
     blocks: Sequence[bytes], requested_ids: set[Cid]
 ) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
-    """Return the valid, public `requested_ids` records, each with its `author_records`."""
+    """Return the requested records that are valid and public, each with its `author_records`."""
     records = decode_valid_records(blocks)
     device_records = {
         (record.author, record.body.device): record for record in records if isinstance(record.body, Device)

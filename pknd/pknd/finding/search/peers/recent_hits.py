@@ -1,4 +1,4 @@
-"""Memory of the hits that peers have supplied lately. A search stores nothing, but its results must open."""
+"""Cache of the hits that peers supplied recently. A search stores nothing, but its results must open."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import PeopleView
 
 MAX_RECENT_HITS = 2000
-"""Hits that are remembered: a few MiB."""
+"""Maximum number of cached hits. They take a few MiB."""
 
 
 @value_class
 class HitSource:
-    """A public hit and the peer that gave it. `search_distances` is how far off its copy lies."""
+    """Public hit and the peer that supplied it.
+
+    `distance` is the steps of trust to that peer, and whether the peer only forwarded the hit.
+    """
 
     record: Record
     author_records: tuple[Record, ...]
@@ -51,7 +54,7 @@ class RecentHits(FIFOCache[Cid, HitSource]):
 def add_hit_sources(
     sources: dict[Cid, HitSource], part: AnswerPart, connection: Connection, view: PeopleView
 ) -> None:
-    """Note the supplier of each public hit. A nearer one wins, and then one that holds the hit."""
+    """Record the supplier of each public hit. Prefer a nearer peer, then one that did not just forward it."""
     peer = connection.peer
     distance = view.search_distances.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:

@@ -1,4 +1,4 @@
-"""The peers that may get a query's words, and the account of who got them (SPEC, Search, Asking others)."""
+"""Choice of the peers that may get a query, and the report of who got it (SPEC, Search, Asking others)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pknd.social.trust.view import PeopleView
 
 
 class Recipients:
-    """The connections that one query may ask. Within an audience these are only its readers."""
+    """Connected peers that one query may be sent to. A search within an audience asks only its readers."""
 
     def __init__(
         self,
@@ -54,7 +54,8 @@ class Recipients:
         )
 
     def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
-        # They have the texts that are not here.
+        """Describe each peer by the facts that decide whether and when it is asked."""
+        # These authors have the missing texts, so they can confirm the quoted phrases.
         confirming_authors = state.unconfirmed_authors(limit)
         score_by_author: dict[AuthorId, float] = {}
         for cid, rank in state.ranks.items():
@@ -77,7 +78,7 @@ class Recipients:
         ]
 
     def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
-        """Name the people who were asked, and those whose answers a result lacks."""
+        """Add to a result the names of the people who were asked, and of those whose answers are missing."""
         view, answers = self._view, fan_out.final_parts
         asked = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
@@ -108,7 +109,10 @@ class Recipients:
         )
 
     def askable_audiences(self) -> tuple[str, ...]:
-        """Name the audiences to offer a question to. A search within one audience stays there."""
+        """Name the audiences that the user could ask a question.
+
+        A search within one audience offers only that audience.
+        """
         view = self._view
         teams = [team.id for team in view.circles.values() if not followed_team(team)]
         audiences = (TRUSTED, *teams) if self._readers is None else (self._audience,)
@@ -144,7 +148,7 @@ class Recipients:
         return self._readers is None and is_known and self._sync.knows_other_authors(connection)
 
     def _may_have_new_items(self, connection: Connection) -> bool:
-        """Tell whether a peer may hold items whose summaries are not here."""
+        """Tell whether a peer may have items whose summaries are not stored locally."""
         peer = self._sync.peers().get(connection.peer.device)
         is_in_step = (
             peer is not None and peer.in_step.is_set() and connection.peer.author in self._view.neighbours

@@ -1,4 +1,4 @@
-"""Answers to queries of peers: from this disk, and from peers that the asker cannot reach."""
+"""Answering of peers' queries, from the local index and from peers that the asker cannot reach."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _MAX_ANSWER_HITS = 50
 
 
 class LocalAnswer(NamedTuple):
-    """The hits from this disk, with the ids of those whose texts are here, and of the leads' summaries."""
+    """Hits from the local index, with the ids of those whose text is stored, and of leads' summaries."""
 
     hits: Sequence[m.AnswerHit] = ()
     ids_with_text: Collection[Cid] = ()
@@ -37,7 +37,7 @@ class LocalAnswer(NamedTuple):
 
 
 class Responder:
-    """Answers to queries of peers, from records that they may see."""
+    """Service that answers a peer's query from the records that the peer may see."""
 
     def __init__(
         self,
@@ -91,7 +91,7 @@ class Responder:
 
 
 def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
-    """Tell whether a query is answered from the summaries of leads too. These have no order of words."""
+    """Tell whether leads' summaries may answer a query. They lack word order, so they match no phrases."""
     if asker not in view.neighbours or ask.public or ask.phrases or ask.excluded_phrases:
         return False
     return not has_phrase(rebuild_query_text(query_of(ask)[0]))
@@ -100,7 +100,7 @@ def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
 def _build_second_part(
     local: LocalAnswer, forwarded_hits: Sequence[m.AnswerHit], ask: m.Ask
 ) -> list[m.AnswerHit]:
-    """Merge the forwarded hits with those of leads. The holder of a text knows more than its summary."""
+    """Merge forwarded hits with hits from leads' summaries. Prefer a hit from a machine that has the text."""
     hits = {hit.id: hit for hit in local.hits if hit.id in local.lead_summary_ids}
     hits |= {hit.id: hit for hit in forwarded_hits if hit.id not in local.ids_with_text}
     ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
@@ -108,7 +108,7 @@ def _build_second_part(
 
 
 def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
-    """Tell whether a peer that has their key is answered from some documents."""
+    """Tell whether a group of documents may appear in answers to `asker`, who has the group's key."""
     author, audience = group.author, group.audience or ""
     # A former reader has the old key, under which recognised words may still arrive.
     if audience in view.circles and asker not in view.members(audience):

@@ -1,4 +1,4 @@
-"""The wait for peers' answers, alike for askers and forwarders (SPEC, Search, Waiting)."""
+"""Waiting for peers' answers to a query, whether asked or forwarded (SPEC, Search, Waiting)."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ from pknd.storage.environment import Environment
 class _MissedDeadline:
     waited_ms: float
     is_repeated: bool
-    """It fell silent again after a late answer. A peer that is always late must not delay every query."""
+    """Whether the peer fell silent again after a late answer. Such a peer must not delay every query."""
     has_answered: bool = False
     request: asyncio.Task[None] | None = None
 
 
 class UnresponsivePeers:
-    """The connections that missed a deadline. Each keeps one request open, to notice when it wakes."""
+    """Tracker of connections that missed a deadline. Each keeps one request open, to notice recovery."""
 
     def __init__(self) -> None:
         self.requests = Tasks()
@@ -52,7 +52,7 @@ class UnresponsivePeers:
             missed.has_answered = not missed.is_repeated
 
     def abandon(self, connection: Connection, request: asyncio.Task[None]) -> None:
-        """End a request that no query awaits, unless it is the first at a silent peer."""
+        """Cancel a request that no query waits for, but keep one open to each unresponsive peer."""
         missed = self._missed_deadlines.get(connection)
         if missed is None or missed.request is not None:
             request.cancel()
@@ -62,12 +62,15 @@ class UnresponsivePeers:
 
 
 class QueryFanOut:
-    """The requests of one query. An answer within `timeout_ms` is timely. Close it at the end."""
+    """Requests that one query sends to peers, and their answers. Close it when the query ends.
+
+    An answer within `timeout_ms` counts as timely.
+    """
 
     def __init__(self, env: Environment, unresponsive: UnresponsivePeers, timeout_ms: float) -> None:
         self.requests: dict[Connection, asyncio.Task[None]] = {}
         self.final_parts: dict[Connection, AnswerPart] = {}
-        """The last part of each whole answer."""
+        """Last part of each complete answer, by connection."""
         self.parts: list[tuple[Connection, AnswerPart]] = []
         self.pending: set[Connection] = set()
         self._env, self._unresponsive, self._timeout_ms = env, unresponsive, timeout_ms
@@ -106,7 +109,7 @@ class QueryFanOut:
         return connection, part
 
     def give_up(self) -> None:
-        """Note that the peers that are still awaited have missed the deadline."""
+        """Record that all pending peers have missed the deadline."""
         for connection in self.pending:
             self._unresponsive.record_miss(connection, self._timeout_ms)
 

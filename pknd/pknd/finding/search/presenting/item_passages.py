@@ -37,11 +37,11 @@ from pknd.storage.store.index.term_vectors import passages_of, vector_and_passag
 from pknd.storage.store.records.lookup import StoredRecord
 
 _BATCH_SIZE = 20
-"""Texts in memory together."""
+"""Number of texts that are in memory at the same time."""
 _MAX_TYPED_OCCURRENCES = 8
-"""Places with the typed form of a word that are compared with the best window."""
+"""Maximum number of occurrences of a word's typed form that are compared with the best window."""
 _MIN_SNIPPET_CHARS = 140
-"""A shorter part is shown with the passage behind it."""
+"""Minimum length of a snippet. A shorter one is extended by the passage that follows it."""
 
 
 class _IndexedText(NamedTuple):
@@ -68,7 +68,7 @@ def select_passages(
     statistics: Statistics,
     text_of: TextLoader,
 ) -> list[Passage | None]:
-    """Return the `select_passage` each item."""
+    """Return the best matching passage of each item, as `select_passage` does for one."""
     batches = (items[at : at + _BATCH_SIZE] for at in range(0, len(items), _BATCH_SIZE))
     return [
         passage
@@ -139,7 +139,7 @@ def _choose_window(
     query: Query,
     weights: Sequence[float],
 ) -> tuple[int, int]:
-    """Choose the `best_window`, or one with the same terms that has a word in the typed form."""
+    """Choose the range of passages that matches best. Prefer an equal one with a word exactly as typed."""
     starts = indexed_text.starts
     first, last = best = best_window(positions, stems, starts, query, weights)
     window_text = indexed_text.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
@@ -167,7 +167,7 @@ def _choose_window(
 def _needs_full_text(
     indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
 ) -> bool:
-    """Tell whether the passage may lie behind the part of a long text that has been read."""
+    """Tell whether the passage to show may lie beyond the part of a long text that has been loaded."""
     chars = indexed_text.starts.chars.item
     if len(indexed_text.text) == chars(-1):
         return False
@@ -210,7 +210,7 @@ def _choose_span(
 
 
 def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]) -> TextPart:
-    """Cut out a range of passages, with its tokens that have the stems at `positions`."""
+    """Cut out a range of passages, and note which of its tokens have the stems at `positions`."""
     starts = indexed_text.starts
     text = indexed_text.text[starts.chars.item(first) : starts.chars.item(after)].strip()
     tokens, sizes = (
@@ -232,7 +232,7 @@ def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Seq
 def add_section_name(
     db: sqlite3.Connection, stored: StoredRecord, passage: Passage, text: str, item: Item
 ) -> Passage:
-    """Name the section of a passage that was cut out of the text `without_title_heading`."""
+    """Add its section to a passage. The passage's offset must refer to the text `without_title_heading`."""
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage

@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 
 _MAX_CHARS_BEFORE_MARK = 120
-"""A later first mark would lie below the two lines that the browser shows."""
+"""Maximum text before the first highlight. More would push it below the two lines that the browser shows."""
 _EXTRA_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
 
@@ -26,10 +26,7 @@ _TAG = re.compile(r"<[^<>]*>")
 
 
 class TextPart(NamedTuple):
-    """Some of an item's text, or its excerpt.
-
-    `matching_tokens` has its tokens with a query word, if known.
-    """
+    """Part of an item's text, or its excerpt. `matching_tokens` are those with a query word, if known."""
 
     text: str
     item: Item
@@ -63,7 +60,7 @@ def _plain_text(part: TextPart) -> str:
 
 
 def _find_matching_tokens(part: TextPart, plain: str, query: Query) -> list[str]:
-    # Only tokens that have lost a mark are new.
+    # Skip tokens known not to match. Only tokens that have lost their markup are new.
     non_matching = (
         () if part.matching_tokens is None else set(part.text.split()).difference(part.matching_tokens)
     )

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 _MIN_HITS_FOR_PASSER_BY = 5
-"""A shorter list has no place to spare for a passer-by."""
+"""Minimum length of a result list whose last place may go to a passer-by (an unknown author)."""
 Sources = Mapping[Cid, Collection[DeviceId]]
 """For each record id, the devices that answered with that record."""
 
@@ -55,11 +55,9 @@ Sources = Mapping[Cid, Collection[DeviceId]]
 class QueryState:
     """State of one running query: the records found so far, with their ranks and passages, by record id.
 
-    `statistics` are the word and document counts for ranking. `sent_to_peers` is the query and statistics to
-    send to
-    peers, or None if nothing can be sent. `parsed_query` is the parsed query with its spelling corrections.
-    `comments` has the matching comments by item. `items_arriving` is true if items were being received or
-    indexed.
+    `statistics` are the word and document counts for ranking. `sent_to_peers` is the query and statistics
+    that peers get, or None if nothing can be sent. `parsed_query` has the spelling corrections. `comments`
+    has the matching comments by item. `items_arriving` is true if items were being received or indexed.
     """
 
     query: Query
@@ -73,9 +71,9 @@ class QueryState:
     correctable_words: Collection[str] = ()
     """The typed words that a peer may correct."""
     peer_claims: dict[Cid, Sequence[tuple[str, str]]] = field(default_factory=dict)
-    """The hits that rank by a peer's word, each with the corrections by which it was found."""
+    """Hits that rank by the score that a peer claims, each with the spelling corrections that found it."""
     locally_searched: set[Cid] = field(default_factory=set)
-    """Peers' hits whose texts are here, so that no claim counts for them."""
+    """Peers' hits whose texts are stored locally. They are scored locally, whatever a peer claims."""
     compound_docs: Collection[int] = ()
     """Documents that have a word of the query only within a compound."""
     comments: CommentsByItem = field(default_factory=dict)
@@ -87,7 +85,7 @@ class QueryState:
     peer_passages: dict[Cid, Passage] = field(default_factory=dict)
     hit_sources: dict[Cid, HitSource] = field(default_factory=dict)
     summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
-    """The fields of the hits shown so far. Each update shows them again."""
+    """Cached summary fields of the hits shown so far, since each update shows them again."""
     variants: Variants = field(default_factory=Variants)
     text_of: TextLoader = no_text
     confirmed: set[Cid] = field(default_factory=set)
@@ -180,13 +178,13 @@ class QueryState:
         return sum(weight for term, weight in pairs if term.word in words)
 
     def has_wrong_correction(self) -> bool:
-        """Tell whether a peer has a word that was taken for a typing error."""
+        """Tell whether a peer's hit contains a word that was corrected as a typo."""
         return any(
             map(self._occurs_in_peer_hits, {typo.word for typo in self.list_corrections(self.peer_claims)})
         )
 
     def list_corrections(self, hits: Iterable[Cid]) -> tuple[Suggestion, ...]:
-        """List this computer's corrections, and then those by which peers found some hits."""
+        """List the local spelling corrections, and then those by which peers found any of `hits`."""
         corrections = {(typo.word, typo.instead.casefold()): typo for typo in self.parsed_query.corrections}
         counts = Counter(pair for cid in hits for pair in self.peer_claims.get(cid, ()))
         for (word, replacement), documents in counts.items():
@@ -216,7 +214,7 @@ class QueryState:
 
 @value_class
 class DisplayedResults:
-    """Hits to display, and spelling suggestions (`suggestions`) for unknown words of the query."""
+    """Hits to display, with spelling suggestions for unknown query words, and the corrections applied."""
 
     hits: tuple[Hit, ...]
     suggestions: tuple[Suggestion, ...]

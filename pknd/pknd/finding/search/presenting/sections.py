@@ -1,4 +1,4 @@
-"""The place of a search result in its page: the section, and the words at which a browser opens it."""
+"""Location of a search result in its page: the section, and the words that a browser scrolls to."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
 _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
-"""A browser looks for words within one block. Other signs may be markup that a fragment has kept."""
+"""Edge of a block, since a browser finds words only within one. Possible leftover markup counts too."""
 _WORDS_BEFORE, _MAX_TARGET_WORDS = 2, 7
 _NEAR_HEADING_CHARS = 200
-"""A page opens at its title or a heading if the passage begins this soon behind it."""
+"""A page opens at its title or a heading if the passage begins within this many characters after it."""
 _MAX_WINDOW_CHARS = 4000
 
 
 def words_around(text: str, start: int, end: int) -> str:
-    """Return a few whole words of one block of a plain text, with the characters from `start` to `end`."""
+    """Return a few whole words around `text[start:end]`, all from the same block of the plain text."""
     before, after = _BLOCK_EDGE.split(text[:start])[-1], _BLOCK_EDGE.split(text[end:], maxsplit=1)[0]
     leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _WORDS_BEFORE :])
     return " ".join(f"{leading_words}{after}".split()[:_MAX_TARGET_WORDS])
@@ -33,7 +33,11 @@ def words_around(text: str, start: int, end: int) -> str:
 def with_section(
     passage: Passage, text: str, item: Item, starts: PassageStarts, passage_number: int
 ) -> Passage:
-    """Add the heading above the text's passage with this number. Keep the `target` only if it leads there."""
+    """Label a passage with the heading above it, or with its page number or its time in a recording.
+
+    `passage_number` is its number in the index. Its `target` words are kept only if they would lead a browser
+    there.
+    """
     if isinstance(text, Transcript):
         return with_timestamp(
             passage, text.seconds_at(first_mark_offset(passage, text, starts.chars.item(passage_number)))
@@ -71,7 +75,7 @@ def with_section(
 
 
 def with_page_number(passage: Passage, item: Item, page: int) -> Passage:
-    """Place a passage on a page or slide, if the item's format has such."""
+    """Label a passage with a page or slide number, if the item's format has pages or slides."""
     kind = item.payload and document_format(item.payload.type, item.name)
     name = PAGE_LABEL_BY_SUFFIX.get(kind.suffixes[0]) if kind else None
     return replace(passage, section=f"{name} {page}", page=page) if name else passage
@@ -87,12 +91,15 @@ def first_mark_offset(passage: Passage, text: str, begin: int) -> int:
 
 
 def with_timestamp(passage: Passage, seconds: int) -> Passage:
-    """Place a passage at a time in a recording."""
+    """Label a passage with its time in a recording."""
     return Passage(passage.text, passage.start, passage.marks, format_duration(seconds), seconds=seconds)
 
 
 def url_fragment(passage: Passage) -> str:
-    """Make the fragment of the address of a passage. A browser that misses the words goes to the heading."""
+    """Make the URL fragment that opens a page at a passage.
+
+    A browser that does not find the passage's words goes to its heading.
+    """
     if passage.seconds is not None:
         return f"t={passage.seconds}"
     words = quote(passage.target, safe="").replace("-", "%2D")
