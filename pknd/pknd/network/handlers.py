@@ -1,4 +1,4 @@
-"""Reactions of the daemon to its peers: connections that begin and end, messages, requests."""
+"""Handlers for the events of peer connections: their start and end, messages and requests."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pknd.storage.store.social.people import device_block
 
 
 class LiveHandlers(Protocol):
-    """The service for writing together, which belongs to the library."""
+    """Handlers of the live editing service, which belongs to the library wing."""
 
     def on_connected(self, connection: Connection) -> None: ...
 
@@ -36,9 +36,9 @@ class LiveHandlers(Protocol):
 
 @value_class
 class PeerHandlers:
-    """Passes events of the channel to the services.
+    """Dispatcher that passes the channel's events to the services.
 
-    `answer_query` and `serve_records` belong to the search.
+    `answer_query` and `serve_records` are supplied by the search.
     """
 
     env: Environment
@@ -66,7 +66,7 @@ class PeerHandlers:
 
     async def serve(self, connection: Connection) -> None:
         if connection.peer.agent.startswith(GUEST_AGENT):
-            # Its keys serve for one request. It is no person to list, and no peer to dial again.
+            # A guest's keys are for one request only, so it is neither listed as a person nor dialled again.
             await asyncio.sleep(ANSWER_TIMEOUT_SECONDS)
             await connection.close(CloseCode.GOING_AWAY, "the time to join is over")
             return
@@ -126,7 +126,7 @@ class PeerHandlers:
                     yield changes
             case m.Join() | m.Seat():
                 if isinstance(message, m.Seat) and self._is_in_team(connection, message.circle):
-                    # The removal of an admin voids their changes that it does not know.
+                    # Removing an admin voids those of the admin's changes that the removal does not know of.
                     await self.wing.changes.pull(connection, message.circle)
                 yield await self.wing.host.answer(connection.peer, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():

@@ -1,4 +1,4 @@
-"""The daemon's entrance to teams' mailboxes. It loads their code when the first one is named."""
+"""Facade of the teams' mailboxes, which imports their code only when the first one is set up."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 class Mailboxes:
-    """The methods that change something raise DomainError."""
+    """Facade that loads the mailbox service on first use.
+
+    The methods that change something raise DomainError.
+    """
 
     def __init__(self, dependencies: MailboxDependencies) -> None:
         self._dependencies = dependencies
@@ -49,7 +52,10 @@ class Mailboxes:
         hint: str | None = None,
         yes: bool = False,
     ) -> MailboxState:
-        """Name this machine's place for a team. A team that is unknown here is sought in that place."""
+        """Set the address at which this machine reaches a team's mailbox.
+
+        A team that this machine does not know is looked for at that address.
+        """
         return await (await self._load_service()).use_place(team, address, login, hint, yes=yes)
 
     async def join(
@@ -71,7 +77,7 @@ class Mailboxes:
         await (await self._load_service()).decide_on_guest(team, decision)
 
     def list_problems(self) -> list[str]:
-        """Name the mailboxes of the user's teams through which work may not travel now."""
+        """Describe each mailbox of the user's teams that may fail to carry records now."""
         view = self._dependencies.people.view
         return [
             f"the mailbox of {circle_label(view, box.team)} {box.trouble}"
@@ -80,7 +86,7 @@ class Mailboxes:
         ]
 
     def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
-        """Say why no mailbox carries the user's work for an audience, if this machine uses any."""
+        """Explain why no mailbox carries the user's records for an audience, if this machine uses any."""
         boxes = self._service.current_boxes if self._service else []
         if (box := next((mailbox for mailbox in boxes if mailbox.carries(audience)), None)) is None:
             return TEAMS_ONLY if boxes and audience not in self._dependencies.people.view.circles else None
@@ -89,7 +95,7 @@ class Mailboxes:
         if box.unreadable_files and not (box.saved.left_at or box.saved.problem or box.status.halted_by):
             return "the mailbox has files that cannot be read"
         if box.trouble:
-            # Phones show this too, and get no paths.
+            # Phones show this text too, so it must not contain a path.
             return "the mailbox has moved" if box.saved.left_at else "the mailbox does not work now"
         return (
             None
@@ -107,7 +113,7 @@ class Mailboxes:
         return state
 
     async def states(self) -> list[MailboxState]:
-        """List the mailboxes in use, then those of the user's teams that have no place here."""
+        """List the mailboxes in use, then those of the user's teams that are not set up on this machine."""
         used = [await mailbox.state() for mailbox in self._service.current_boxes] if self._service else []
         view = self._dependencies.people.view
         unused_teams = (view.circles.keys() & view.teams.keys()) - {state.circle for state in used}
@@ -140,7 +146,7 @@ class Mailboxes:
             )
 
     async def ingest_unread(self, circle: str, people: Collection[AuthorId]) -> None:
-        """Take the records that former members left in their packs."""
+        """Ingest the records that former members left in their packs."""
         for box in list(self._service.boxes) if self._service else ():
             if box.carries(circle):
                 await box.accept_unread_work(circle, people)

@@ -1,4 +1,4 @@
-"""Limits on other people's items: expiry, and room for large fetches."""
+"""Retention of other people's items: expiring them, and freeing disk space for large downloads."""
 
 from __future__ import annotations
 
@@ -47,20 +47,21 @@ from pknd.storage.store.social.acquaintances import acquaintances
 
 STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
 SPARE_BYTES = 4 * 1024 * 1024
-"""Left free on the volume: SQLite's log and other programs need some."""
+"""Disk space to leave free on the volume, for SQLite's log and other programs."""
 _BATCH_SIZE = 500
-"""Records or items that one transaction takes out: publishing does not wait for more."""
+"""Records or items that one transaction deletes, so that publishing never waits long."""
 _MAX_BATCHES = 1000
 _MAX_HALVINGS = 4
-"""In one upkeep. The index frees its pages later, so more could delete too much."""
+"""Limit for one maintenance run. The index frees its pages later, so more could delete too much."""
 _PREFETCH_SHARE = 0.9
-"""From this share of the ceiling on nothing is fetched unasked."""
+"""Share of `max_disk` from which on nothing is fetched unless the user asks for it."""
 
 
 class Retention:
-    """Room on the disk. `online_authors` gives the connected authors, `max_disk` the bytes for others' items.
+    """Manager of the disk space that other people's items may use.
 
-    `clock_offset` tells how many ms this clock is ahead of the peers'.
+    `online_authors` returns the connected authors, and `max_disk` the bytes allowed for others' items.
+    `clock_offset` returns how many ms this machine's clock is ahead of the peers'.
     """
 
     def __init__(
@@ -79,7 +80,7 @@ class Retention:
         self._clock_offset = clock_offset
 
     async def maintain(self) -> None:
-        """Delete what has expired, strangers not seen for a month, and what exceeds the ceilings.
+        """Delete expired records, strangers not seen for a month, and all that exceeds the disk limits.
 
         A failure is logged; the next call tries again.
         """
@@ -117,7 +118,7 @@ class Retention:
         return fits and await self._read_free_bytes() > SPARE_BYTES + size
 
     async def make_room(self, size: int) -> None:
-        """Make room for so many bytes that the user wants.
+        """Free disk space for `size` bytes that the user has asked for.
 
         Raises:
             DomainError: they would not fit, however much were deleted.
@@ -139,7 +140,7 @@ class Retention:
         await self._make_room(size)
 
     def check_free_space(self, size: int) -> None:
-        """Check the room for own content; blocking, for a thread of the caller.
+        """Check that the volume has room for the user's own content. This blocks, so call it in a thread.
 
         Raises:
             DomainError: the volume has no room for so many bytes.
@@ -153,7 +154,7 @@ class Retention:
             )
 
     async def _trim_blocked_and_marks(self, mark_bytes: Mapping[AuthorId, int]) -> None:
-        """Delete what earlier programs kept of blocked people, and floods of retraction marks."""
+        """Delete what earlier releases kept of blocked people, and floods of retraction marks."""
         view, max_disk = self._people.view, self._max_disk()
         for author in view.blocked:
             await self._env.store.write(partial(trim_blocked, author=author))
@@ -185,13 +186,16 @@ class Retention:
         return forgotten_count
 
     def _eviction_distances(self) -> dict[AuthorId, int]:
-        """Order people for making room. Present and former colleagues count like trusted people."""
+        """Return the distances by which people's items are evicted.
+
+        Present and former colleagues count like trusted people.
+        """
         view = self._people.view
         colleagues = view.former_contacts | view.all_time_colleagues
         return {**view.distances, **dict.fromkeys(colleagues, 1)}
 
     async def _make_room(self, size: int) -> int:
-        """Delete until `size` bytes more would fit; how many bytes went."""
+        """Delete others' items until `size` more bytes would fit, and return the bytes freed."""
         before = (await self._read_usage()).others
         surplus = before + size - self._max_disk()
         if surplus <= 0:
@@ -215,8 +219,10 @@ class Retention:
         return before - after
 
     async def _halve_farthest_authors(self, size: int) -> None:
-        """Delete the older half of the records of the farthest authors, when deleting contents was not
-        enough. In circles the largest author loses first."""
+        """Delete the older half of the farthest authors' records, when deleting contents was not enough.
+
+        In circles, the author with the most bytes loses records first.
+        """
         view, distances = self._people.view, self._eviction_distances()
         by_distance: dict[int, list[AuthorId]] = {}
         authors = await self._env.store.read(

@@ -70,11 +70,14 @@ from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
 _DISCARDS_PER_COLLECTION = 16
-"""Ended connections and mDNS engines. Their buffers lie in cycles, which an idle daemon seldom collects."""
+"""Number of ended connections and mDNS engines after which free memory is released.
+
+Their buffers lie in reference cycles, which an idle daemon seldom collects.
+"""
 
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
-    """Make the wing and load its state. It does not listen yet."""
+    """Create the network wing and load its state. It does not listen yet."""
     network = NetworkWing(storage, social, await _create_channel(storage))
     await network.ban_list.load()
     await network.sync.start()
@@ -84,6 +87,8 @@ async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
 
 
 class NetworkWing:
+    """Container of the services that work with other machines, and of their background loops."""
+
     def __init__(self, storage: StorageWing, social: SocialWing, channel: Network) -> None:
         env, config, people, max_disk = storage.env, storage.config, social.people, storage.max_disk
         self._env, self._config, self._social = env, config, social
@@ -261,7 +266,7 @@ class NetworkWing:
             await self.blocks.close()
 
     def announce(self, records: Sequence[Record]) -> None:
-        """Pass on own records that are new."""
+        """Tell peers and the recovery writer about the user's new records."""
         self.sync.announce(records)
         self.recovery_writer.on_published(records)
         if self._env.store.pause.is_active:
@@ -270,6 +275,7 @@ class NetworkWing:
             )
 
     def count_discarded_object(self) -> None:
+        """Count an ended connection or mDNS engine, and release free memory after every few."""
         self._discard_count += 1
         if self._discard_count % _DISCARDS_PER_COLLECTION == 0:
             asyncio.get_running_loop().run_in_executor(None, release_free_memory)
@@ -283,12 +289,15 @@ class NetworkWing:
         await self._env.store.maintain(now=self._env.now())
 
     async def choose_neighbours(self) -> None:
-        """Tell the dialer whose machines this one needs."""
+        """Tell the dialer which people's machines to connect to."""
         await self.changes.update_disputes()
         self.dialer.on_people_changed(self._social.people.view.neighbours | self.changes.uninformed_members)
 
     async def _exchange_changes(self, circle: str) -> set[AuthorId]:
-        """Exchange a circle's changes in all ways, and return the connected members who took part."""
+        """Exchange a circle's changes with peers and its mailbox.
+
+        Return the connected members who took part.
+        """
         members, _ = await asyncio.gather(self.changes.compare(circle), self.mailboxes.flush(circle))
         return members
 
@@ -304,7 +313,7 @@ class NetworkWing:
         self.joining.retry_unanswered()
 
     async def _expects_guests(self) -> bool:
-        """Tell whether an invitation is open, on either side. An inviter can only search by mDNS."""
+        """Tell whether the user is joining or inviting someone. An inviter can only search by mDNS."""
         is_joining = bool(self.joining.open_attempts())
         return is_joining or (self._uses_mdns and await self._hiding.expects_guests())
 
@@ -316,7 +325,7 @@ class NetworkWing:
                 await self._on_network_changed("listening")
 
     async def _watch_network(self) -> None:
-        """Reconnect after the machine slept, or has other addresses."""
+        """Reconnect whenever the machine wakes from sleep or its addresses change."""
         watch = NetworkWatch(
             wall_clock=lambda: self._env.now() / 1000,
             monotonic_clock=self._env.monotonic,
@@ -333,7 +342,7 @@ class NetworkWing:
             # Both ends of a connection remember the old time, and vouches count by the clock.
             self.sync.reconnect()
             await self._social.people.on_circles_changed(())
-        # Connections may have died without a word. A peer that does not answer is dialled again.
+        # Connections may have died silently. A peer that does not answer is dialled again.
         self.channel.check_connections()
         self.port_mapper.refresh()
         self._discovery_timer.renew()
@@ -344,7 +353,7 @@ class NetworkWing:
         await self.reach.on_network_changed()
 
     async def _restart_discovery(self) -> None:
-        """Begin to look for peers by mDNS, or do so afresh. Without mDNS, only note the network."""
+        """Start or restart the search for peers by mDNS. Without mDNS, only read the network interfaces."""
         if self.channel.pending_address:
             return
         async with self._discovery_lock:
@@ -357,7 +366,10 @@ class NetworkWing:
                 await self.discovery.read_interfaces(config.listen.host)
 
     async def _disconnect_strangers(self, *, include_dialled: bool) -> None:
-        """End the connections that a hidden machine refuses. It dials strangers only at the user's wish."""
+        """Close the connections that a hidden machine refuses.
+
+        Such a machine dials strangers only at the user's wish.
+        """
         previous_neighbours, self._neighbours = self._neighbours, self._social.people.view.neighbours
         for connection in list(self.channel.connections.values()):
             is_exempt = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
@@ -410,7 +422,7 @@ def _log_write_failure(error: BaseException) -> None:
 
 
 async def _create_channel(storage: StorageWing) -> Network:
-    """Make the channel, which shows the device's own record to peers."""
+    """Create the `Network`, which presents this device's record to peers."""
     env = storage.env
     cid = await env.store.read(lambda db: device_record_id(db, env.keys.device))
     stored = None if cid is None else await env.store.read(lambda db: get_record(db, cid))

@@ -1,4 +1,4 @@
-"""A block while it comes: where its bytes go, and the digest of those that are there."""
+"""Destinations for the bytes of a block that is being received."""
 
 from __future__ import annotations
 
@@ -9,41 +9,44 @@ from pkn_protocol.records.ids import Cid, cid_digest
 
 
 class BlockSink(Protocol):
-    """Used by one thread at a time; others may look at `length` and `resumed_bytes`."""
+    """Destination that collects the bytes of a block as they arrive, and verifies their digest.
+
+    One thread at a time uses it. Other threads may only read its two byte counts.
+    """
 
     @property
     def length(self) -> int:
-        """Bytes that are there."""
+        """Number of bytes collected so far."""
         ...
 
     @property
     def resumed_bytes(self) -> int:
-        """Bytes that were there before anything was taken."""
+        """Number of bytes that were present before this transfer began."""
         ...
 
     def begin(self) -> None:
-        """Called before anything else, in the thread that takes; raises OSError."""
+        """Prepare for the transfer. The receiving thread calls this first. Raises OSError."""
         ...
 
     def append(self, piece: memoryview) -> None:
-        """Append bytes; raises OSError where there is no room."""
+        """Append bytes. Raises OSError if there is no room."""
         ...
 
     def clear(self) -> None:
-        """Begin anew."""
+        """Discard all collected bytes."""
         ...
 
     def matches_cid(self, cid: Cid) -> bool:
-        """Whether what is there is the block of that name."""
+        """Tell whether the collected bytes are the block with this id."""
         ...
 
     def end(self) -> None:
-        """Called when the block has come in full and is verified, in the same thread."""
+        """Finish the transfer. The receiving thread calls this once the block is complete and verified."""
         ...
 
 
 class MemorySink:
-    """For blocks that are worked on at once: manifests, short texts."""
+    """Sink in memory, for blocks that are processed at once, such as manifests and short texts."""
 
     def __init__(self) -> None:
         self._data = bytearray()

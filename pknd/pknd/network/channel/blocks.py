@@ -1,5 +1,8 @@
-"""Giving blocks over HTTP (SPEC, Transport, Blocks): to whom holds the token of a living connection, with the
-same answer for a block that is absent and for one that may not be seen."""
+"""HTTP server for blocks (SPEC, Transport, Blocks).
+
+A request needs the token of an open connection. A missing block and a block that the peer may not see get the
+same answer.
+"""
 
 from __future__ import annotations
 
@@ -25,12 +28,12 @@ _MAX_TOKEN_CHARS = 128
 
 
 def encode_token(token: bytes) -> str:
-    """The token as it stands in `Authorization` (RFC 6750): base64url without padding."""
+    """Encode a token for the `Authorization` header (RFC 6750), as base64url without padding."""
     return urlsafe_b64encode(token).decode("ascii").rstrip("=")
 
 
 def parse_token(header: str) -> bytes | None:
-    """The token of an `Authorization` header; None where it holds none."""
+    """Return the token in an `Authorization` header, or None if it has none."""
     text = header.removeprefix(_AUTH_SCHEME)
     if text == header or len(text) > _MAX_TOKEN_CHARS:
         return None
@@ -41,8 +44,9 @@ def parse_token(header: str) -> bytes | None:
 
 
 class BlockServer:
-    """`read_block` gives a block that a peer may see, and None alike for what is absent and what is not
-    its.
+    """Handler of peers' HTTP requests for blocks.
+
+    `read_block` returns a block, or None both if it is missing and if the peer may not see it.
     """
 
     def __init__(
@@ -63,7 +67,7 @@ class BlockServer:
     async def handle_request(
         self, request: web.BaseRequest, incoming: IncomingConnection
     ) -> web.StreamResponse:
-        """One request for a block, or for a part of it."""
+        """Answer one request for a block, or for a byte range of it."""
         token = parse_token(request.headers.get("Authorization", ""))
         connection = self._registry.by_token(token) if token is not None else None
         if connection is None:
@@ -96,7 +100,7 @@ class BlockServer:
             "channel.block_refused", LogLevel.DEBUG, device=connection.peer.device.hex()[:16], reason=reason
         )
         if connection.active_uploads >= self._limits.bulk_per_peer:
-            # Its own doing. That others take all places is not.
+            # Count only refusals that the peer caused. It is not at fault when others take all slots.
             connection.blocks_refused += 1
             if connection.blocks_refused > self._limits.max_bulk_refusals:
                 await connection.close(CloseCode.OVER_BUDGET, reason)

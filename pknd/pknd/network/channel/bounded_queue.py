@@ -1,4 +1,4 @@
-"""A bounded queue that can end: whoever waits at either side then learns why."""
+"""Bounded async queue that can be closed with an error, which waiting readers and writers then get."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 
 class BoundedQueue(Generic[T]):
-    """Bounded in items and in bytes. One item is always taken, however large."""
+    """Async queue with limits on items and bytes. When empty, it accepts an item of any size."""
 
     def __init__(self, max_items: int, max_bytes: int | None = None) -> None:
         self._max_items = max_items
@@ -26,7 +26,7 @@ class BoundedQueue(Generic[T]):
         return len(self._items)
 
     async def put(self, item: T, size: int = 0) -> None:
-        """Wait for room, then put.
+        """Wait until there is room, then append an item.
 
         Raises:
             Exception: what `close` was given.
@@ -39,14 +39,17 @@ class BoundedQueue(Generic[T]):
         self._put(item, size, first=False)
 
     def put_first(self, item: T, size: int = 0) -> bool:
-        """Put before everything else, if there is room in items at all; whether it was."""
+        """Put an item at the front without waiting, and tell whether it was accepted.
+
+        It is refused if the queue is closed, or holds twice its limit of items.
+        """
         if self._close_error is not None or len(self._items) >= 2 * self._max_items:
             return False
         self._put(item, size, first=True)
         return True
 
     async def get(self) -> T:
-        """The next item.
+        """Wait for the next item, then remove and return it.
 
         Raises:
             Exception: what `close` was given, once all items are taken.
@@ -62,7 +65,7 @@ class BoundedQueue(Generic[T]):
         return item
 
     def close(self, error: Exception) -> None:
-        """Take nothing more; items that are there can still be had."""
+        """Refuse further items by raising `error`. Items that are queued can still be read."""
         if self._close_error is None:
             self._close_error = error
         self._not_empty.set()

@@ -1,4 +1,7 @@
-"""What strangers, peers and networks may use (SPEC, Transport, Limits). Time is a number, passed in."""
+"""Rate and concurrency limits for strangers, peers and networks (SPEC, Transport, Limits).
+
+The caller passes in the time, as a number.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +12,13 @@ from dataclasses import dataclass
 from pknd.network.channel.limits import Limits
 
 _MAX_TRACKED_NETWORKS = 4096
-"""Networks remembered; the one not heard of for longest is forgotten first."""
+"""Number of networks to remember. The one that has been silent longest is forgotten first."""
 _BURST_SHARE = 0.5
 """Half of a minute's connections may come at once."""
 
 
 def network_of(address: str) -> str:
-    """The /24 (IPv4) or /64 (IPv6) of an address, by which it is counted."""
+    """Return the /24 (IPv4) or /64 (IPv6) network under which an address is counted."""
     try:
         parsed = ipaddress.ip_address(address.partition("%")[0])
     except ValueError:
@@ -27,7 +30,7 @@ def network_of(address: str) -> str:
 
 
 class TokenBucket:
-    """A token bucket: `burst` at once, `rate` a second after that."""
+    """Token bucket that holds up to `burst` tokens and gains `rate` tokens a second."""
 
     def __init__(self, burst: float, rate: float, now: float) -> None:
         self._burst = burst
@@ -36,13 +39,13 @@ class TokenBucket:
         self._refilled_at = now
 
     def charge(self, cost: float, now: float) -> float:
-        """Take `cost`; the seconds until it is paid for (0: at once)."""
+        """Take `cost` tokens, on credit if needed, and return the seconds until the debt is paid."""
         self._refill(now)
         self._tokens -= cost
         return max(0.0, -self._tokens / self._rate)
 
     def try_consume(self, cost: float, now: float) -> bool:
-        """Take `cost` if it is there."""
+        """Take `cost` tokens if the bucket has enough, and tell whether it had."""
         self._refill(now)
         if self._tokens < cost:
             return False
@@ -61,8 +64,10 @@ class _NetworkUsage:
 
 
 class HandshakeBudgets:
-    """Connections that have not said who they are: how many at once and how many a minute, in all and from
-    each network."""
+    """Limits on incoming connections that have not authenticated yet.
+
+    It bounds how many exist at once, in total and from each network, and how many a network opens a minute.
+    """
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -70,7 +75,10 @@ class HandshakeBudgets:
         self.handshakes = 0
 
     def enter(self, address: str, now: float) -> str | None:
-        """Why one more connection is not let in. None: it is, and `leave` must follow."""
+        """Admit a connection and return None, or return the reason for refusing it.
+
+        Call `leave` later for each admitted connection.
+        """
         name = network_of(address)
         network = self._networks.get(name)
         if network is None:
@@ -90,7 +98,7 @@ class HandshakeBudgets:
         return None
 
     def leave(self, address: str) -> None:
-        """A connection that was let in said who it is, or went away."""
+        """Free the slot of an admitted connection that has authenticated or closed."""
         self.handshakes = max(0, self.handshakes - 1)
         network = self._networks.get(network_of(address))
         if network is not None:
@@ -105,7 +113,11 @@ class HandshakeBudgets:
 
 
 class BulkBudget:
-    """Blocks that are being given: in all, to strangers together and by network, and how fast to those."""
+    """Limits on the blocks that are being sent to peers.
+
+    It bounds their number in total, to all strangers, and to the strangers of each network. It also bounds
+    the data rate to strangers.
+    """
 
     def __init__(self, limits: Limits, now: float) -> None:
         self._limits = limits
@@ -114,10 +126,11 @@ class BulkBudget:
         self._stranger_bucket = TokenBucket(limits.bulk_strangers_burst, limits.bulk_strangers_rate, now)
 
     def enter(self, address: str, *, is_near: bool, peer_uploads: int) -> str | None:
-        """Why a peer, to whom `peer_uploads` blocks are being given, gets no further one now.
+        """Reserve a slot for sending a block and return None, or return the reason for refusing.
 
-        None: it does, and
-        `leave` must follow."""
+        `peer_uploads` counts the blocks that this peer is being sent already. Call `leave` later for each
+        reserved slot.
+        """
         if peer_uploads >= self._limits.bulk_per_peer:
             return "too many blocks at once"
         if self._upload_count >= self._limits.bulk_total:
@@ -132,7 +145,7 @@ class BulkBudget:
         return None
 
     def leave(self, address: str, *, is_near: bool) -> None:
-        """`is_near` as it was on entering."""
+        """Free a slot. Pass the same `is_near` as to `enter`."""
         self._upload_count -= 1
         if not is_near:
             name = network_of(address)
@@ -141,12 +154,15 @@ class BulkBudget:
                 del self._stranger_uploads[name]
 
     def charge(self, size: int, *, is_near: bool, now: float) -> float:
-        """The seconds to wait before so many bytes are given."""
+        """Count `size` bytes, and return the seconds to wait before sending them."""
         return 0.0 if is_near else self._stranger_bucket.charge(size, now)
 
 
 class TrafficMeter:
-    """Counts what a peer sends unasked against its own budget, and against one that it shares."""
+    """Rate limiter for the frames that a peer sends unrequested.
+
+    It charges the peer's own budget, and the `shared` one if there is any.
+    """
 
     def __init__(self, limits: Limits, now: float, shared: TokenBucket | None = None) -> None:
         self._frame_cost = limits.frame_cost
@@ -154,7 +170,7 @@ class TrafficMeter:
         self._shared_bucket = shared
 
     def charge(self, frame_bytes: int, now: float) -> float:
-        """Count a frame; the seconds to wait before the next is read."""
+        """Count a frame, and return the seconds to wait before reading the next."""
         cost = frame_bytes + self._frame_cost
         delay = self._peer_bucket.charge(cost, now)
         return max(delay, self._shared_bucket.charge(cost, now)) if self._shared_bucket is not None else delay

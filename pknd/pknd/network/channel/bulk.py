@@ -1,7 +1,7 @@
-"""Fetching blocks over HTTP, only from the certificate that was authenticated (SPEC, Transport, Blocks).
+"""HTTP client for blocks, pinned to the peer's authenticated certificate (SPEC, Transport, Blocks).
 
-In threads: decryption, hashing and writing take a processor for milliseconds a block, which the event loop
-has not. OpenSSL, hashlib and the file system let other threads run meanwhile.
+Transfers run in threads, because decrypting, hashing and writing a block take milliseconds of CPU that the
+event loop cannot spare. OpenSSL, hashlib and the file system let other threads run meanwhile.
 """
 
 from __future__ import annotations
@@ -28,19 +28,19 @@ from pknd.network.channel.transfer_pool import TransferPool
 
 _CONTENT_RANGE = re.compile(r"bytes ([0-9]{1,12})-([0-9]{1,12})/([0-9]{1,12})")
 _TRANSFER_THREADS = 16
-"""Transfers at a time, with 256 KiB each. Most of them wait for the network."""
+"""Concurrent transfers, each with a buffer of 256 KiB. Most of them wait for the network."""
 
 
 class _TransferInterrupted(Exception):
-    """The transfer ended early; it can go on where it stopped."""
+    """The transfer ended early, and can be resumed where it stopped."""
 
 
 class _StaleConnection(Exception):
-    """A connection that was kept for the next request is not there any more."""
+    """An idle connection that was kept for reuse turned out to be closed."""
 
 
 class BulkClient:
-    """Fetches blocks from all peers."""
+    """Client that fetches blocks from any peer over HTTP."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -49,7 +49,7 @@ class BulkClient:
         self._idle_connections = IdleConnections()
 
     async def close(self) -> None:
-        """Break off what is under way."""
+        """Close the idle connections, and abort the transfers in progress."""
         self._idle_connections.close()
         await self._pool.close()
 
@@ -62,8 +62,9 @@ class BulkClient:
         is_alive: Callable[[], bool],
         is_low_latency: bool = False,
     ) -> bytes | None:
-        """A block, verified; None where the peer does not give it. A transfer that breaks off goes on where
-        it stopped while the connection to the peer is `is_alive`.
+        """Fetch and verify a block in memory. Return None if the peer does not provide it.
+
+        An interrupted transfer is resumed, as long as `is_alive` says that the peer is connected.
 
         Raises:
             ConnectionClosed: it cannot be had there now. BadBlock: longer than announced, or not the block.
@@ -89,11 +90,14 @@ class BulkClient:
         is_alive: Callable[[], bool],
         is_low_latency: bool = False,
     ) -> bool:
-        """Complete a block whose beginning (maybe another peer's) is there already; False where the peer does
-        not give it. What has come when it fails stays in `sink`.
+        """Fetch the rest of a block into `into`. Return False if the peer does not provide it.
 
-        When its turn comes it is asked for only if the connection to the peer is still `is_alive` (called in
-        a thread). `is_low_latency`: the way there takes next to no time, so that few requests keep it busy.
+        The bytes already in `into` may be from another peer. After a failure, the received bytes stay in
+        `into`.
+
+        When the transfer's turn comes, a thread calls `is_alive`, and requests the block only if the peer is
+        still connected. `is_low_latency` says that round trips are so short that few requests keep the link
+        busy.
 
         Raises:
             ConnectionClosed: broken off, or not available there now.
@@ -121,7 +125,7 @@ class BulkClient:
 
 
 class _Transfer:
-    """One request for one block, in a thread."""
+    """Download of one block from one peer, which runs in a thread."""
 
     def __init__(
         self,
@@ -147,24 +151,24 @@ class _Transfer:
         self._aborted = False
 
     def abort(self) -> None:
-        """From another thread: end soon."""
+        """Make the transfer end soon. Call this from another thread."""
         with self._lock:
             self._aborted = True
             if self._connection is not None:
                 self._connection.abort()
 
     def run(self) -> bool:
-        """Raises as `BulkClient.receive`, and _BrokenOff."""
+        """Fetch and verify the block as `BulkClient.receive` does, but also raise `_TransferInterrupted`."""
         sink = self._sink
         sink.begin()
-        # The beginning may be another peer's: if the whole is wrong, this one is not at fault yet.
+        # The first bytes may be from another peer, so a wrong digest does not prove this peer's fault yet.
         is_resumed = sink.length > 0
         if is_resumed and sink.matches_cid(self._cid):
             sink.end()
             return True
         while True:
             if not self._is_alive():
-                # It may have ended while this waited for its turn.
+                # The connection may have ended while this transfer waited for its turn.
                 raise ConnectionClosed("the connection is gone")
             if not self._fetch_rest():
                 return False
@@ -177,13 +181,13 @@ class _Transfer:
             is_resumed = False
 
     def _fetch_rest(self) -> bool:
-        """Ask for what is missing of the block, and take it; False where the peer has none to give."""
+        """Request and read the missing part of the block. Return False if the peer does not provide it."""
         connection = self._acquire_connection(fresh=False)
         try:
             try:
                 return self._request_block(connection)
             except _StaleConnection:
-                # It was closed while it waited for this request: that says nothing about the peer.
+                # The connection was closed while it was idle, which says nothing about the peer.
                 self._release_connection(connection)
                 connection = self._acquire_connection(fresh=True)
                 return self._request_block(connection)
@@ -236,15 +240,18 @@ class _Transfer:
             self._sink.append(buffer[:count])
 
     def _check_reply_head(self, head: ReplyHead) -> int | None:
-        """Check status and range against what was asked; the block's length (0: not said), None where there
-        is no block. What is there is cleared where the peer begins anew."""
+        """Check the reply's status and range against the request, and return the block's length.
+
+        The result is 0 if the reply states no length, and None if the peer has no such block. The sink is
+        cleared if the peer sends the block from its start.
+        """
         sink, status = self._sink, head.status
         if status == 404:
             return None
         if status == 429:
             raise SourceBusy("it gives us enough blocks already")
         if status == 416 and sink.length:
-            # What was kept is longer than the block: it was never a beginning of it.
+            # The bytes in the sink are longer than the block, so they were never its beginning.
             sink.clear()
             raise _TransferInterrupted("the range is beyond the block")
         if status == 206:
@@ -265,7 +272,7 @@ class _Transfer:
 
 @contextlib.contextmanager
 def _translate_errors(*, reused: bool = False) -> Iterator[None]:
-    """What the network raises, as what it means for the block."""
+    """Translate network errors into the errors of a block transfer."""
     try:
         yield
     except WrongCertificate as error:
@@ -288,7 +295,7 @@ _thread_local = threading.local()
 
 
 def _thread_buffer() -> bytearray:
-    """The thread's own, so that no transfer has to make one."""
+    """Return this thread's read buffer, so that no transfer has to allocate one."""
     buffer: bytearray | None = getattr(_thread_local, "buffer", None)
     if buffer is None:
         buffer = _thread_local.buffer = bytearray(PIECE_BYTES)

@@ -33,9 +33,9 @@ FetchBlock: TypeAlias = Callable[["Connection", Cid, int], Awaitable[bytes | Non
 ReceiveBlock: TypeAlias = Callable[["Connection", Cid, BlockSink], Awaitable[bool]]
 
 _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
-"""Between the first pings: both sides have most to do just after they met, and are slow to answer then."""
+"""Intervals between the first pings. Just after connecting, both sides are busiest and slow to answer."""
 _RTT_SAMPLES = 4
-"""The least of so many round trips is what the way takes; the others waited for a busy machine."""
+"""The shortest of this many round trips is the latency. The others waited for a busy machine."""
 _REQUEST_TYPES = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
 VIOLATION_CODES = frozenset(
     {
@@ -46,12 +46,12 @@ VIOLATION_CODES = frozenset(
         CloseCode.BAD_RECORD,
     }
 )
-"""Ends that are the other side's doing and are remembered; a slow or vanished peer has done nothing wrong."""
+"""Close codes that are the peer's fault and are remembered. A slow or vanished peer is not at fault."""
 
 
 @value_class
 class ConnectionEnd:
-    """Why a connection ended, and whether the peer said so."""
+    """Code and reason with which a connection ended. `by_peer` tells whether the peer ended it."""
 
     code: CloseCode
     reason: str
@@ -63,6 +63,8 @@ class ConnectionEnd:
 
 
 class _EndSignal(Exception):
+    """Exception by which one task of a connection ends all the others."""
+
     def __init__(self, end: ConnectionEnd) -> None:
         super().__init__(end.reason)
         self.end = end
@@ -73,10 +75,11 @@ _INTERNAL_ERROR = ConnectionEnd(CloseCode.INTERNAL, "an error on this side")
 
 
 class Connection:
-    """Made after the handshake; `run` lives as long as the connection.
+    """Authenticated connection to one peer, created after the handshake. `run` lasts as long as it does.
 
-    `remote` is the dialled host and port, or those that a peer dialled from; `address` is where the peer is,
-    never a name; `own_token` opens this side's blocks. Bytes are those of messages and blocks, without TLS.
+    `remote` is the host and port that were dialled, or that the peer dialled from. `address` is the peer's
+    address, never a host name. `own_token` lets the peer fetch this side's blocks. The byte counters cover
+    messages and blocks, without the overhead of TLS.
     """
 
     def __init__(
@@ -129,7 +132,7 @@ class Connection:
 
     @property
     def closed(self) -> bool:
-        """Whether the connection is over, or about to be."""
+        """Whether the connection has ended or is about to end."""
         return self._finished.is_set() or self._close_requested.done()
 
     @property
@@ -138,7 +141,7 @@ class Connection:
 
     @property
     def is_low_latency(self) -> bool:
-        """Whether the way there takes next to no time."""
+        """Whether the round-trip time to the peer is negligible."""
         return self.rtt_ms is not None and self.rtt_ms < self._limits.bulk_low_latency_ms
 
     async def send(self, message: m.Message) -> None:
@@ -146,19 +149,24 @@ class Connection:
         await self._enqueue(m.Envelope(message))
 
     async def request(self, message: m.Message, *, timeout_s: float) -> m.Message:
-        """Raises ConnectionClosed, TimeoutError."""
+        """Send a request and return its first reply. Raises ConnectionClosed, TimeoutError."""
         async with contextlib.aclosing(self._own_requests.stream(message, timeout_s)) as replies:
             async for reply in replies:
                 return reply
         raise ConnectionClosed("no reply")
 
     def stream(self, message: m.Message, *, timeout_s: float) -> AsyncGenerator[m.Message, None]:
-        """The replies to a request; each may take `timeout_s`. Whoever leaves early should `aclose` it: the
-        peer is then told that nobody waits any more."""
+        """Send a request and yield its replies, waiting up to `timeout_s` for each.
+
+        A caller that stops early should `aclose` the generator, which tells the peer to cancel the request.
+        """
         return self._own_requests.stream(message, timeout_s)
 
     async def fetch_block(self, cid: Cid, *, max_bytes: int) -> bytes | None:
-        """Fetch and check a block; None if the peer does not give it. Raises ConnectionClosed, BadBlock."""
+        """Fetch and verify a block. Return None if the peer does not provide it.
+
+        Raises ConnectionClosed, BadBlock.
+        """
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         block = await self._fetch_block(self, cid, max_bytes)
@@ -175,20 +183,23 @@ class Connection:
             self.bytes_in += max(0, sink.length - sink.resumed_bytes)
 
     async def close(self, code: CloseCode, reason: str) -> None:
-        """End the connection and say why; returns at once."""
+        """Begin to close the connection with a reason for the peer, and return at once."""
         if not self._close_requested.done():
             self._close_requested.set_result(ConnectionEnd(code, reason))
 
     async def wait_closed(self) -> None:
-        """Until nothing works on this connection any more."""
+        """Wait until all tasks of this connection have ended."""
         await self._finished.wait()
 
     def check_alive(self) -> None:
-        """Find out soon whether the connection still lives, and end it if not."""
+        """Ping the peer soon, and end the connection if it does not answer."""
         self._check_requested.set()
 
     async def await_first_frame(self) -> ConnectionEnd | None:
-        """Before `run`: wait for the first frame. None: it came and is kept; else the peer closed instead."""
+        """Wait for the first frame, and keep it for `run`, which must not have started.
+
+        Return None when the frame has arrived, or else how the connection ended.
+        """
         try:
             frame = await self._socket.receive()
             message = decode_message(frame, Stage.OPEN).message
@@ -202,7 +213,9 @@ class Connection:
         return None
 
     async def await_admission(self, admit: Callable[[m.Join], Awaitable[m.Joined]]) -> None:
-        """Before `run`: answer only pings and `join`, until one admits the peer. Other frames are kept.
+        """Answer only pings and `join` requests, until a `join` admits the peer.
+
+        Call this before `run`, for which all other frames are kept.
 
         Raises ChannelError, SocketEnded.
         """
@@ -222,7 +235,7 @@ class Connection:
         raise ChannelError(CloseCode.OVER_BUDGET, "too much was sent before an invitation")
 
     async def refuse(self, end: ConnectionEnd) -> None:
-        """Instead of `run`: say why, and be over."""
+        """Close the connection with a reason, instead of calling `run`."""
         self._finish(end)
         await self._socket.close(end.code, end.reason, notify_peer=not end.by_peer)
 
@@ -233,10 +246,10 @@ class Connection:
         on_message: MessageHandler,
         on_end: Callable[[], None],
     ) -> ConnectionEnd:
-        """Work until the connection ends, however it ends; a fault of the peer is told to it.
+        """Run the connection until it ends, and return how it ended. A peer at fault is told the reason.
 
-        `serve` begins before the first message is delivered and is cancelled at the end; `on_end` is called
-        when all work on this connection is over, before its last words are exchanged.
+        `serve` starts before the first message is delivered, and is cancelled at the end. `on_end` is called
+        when all tasks of this connection have ended, before the closing messages are exchanged.
         """
         finished = False
         end = _INTERNAL_ERROR
@@ -280,11 +293,11 @@ class Connection:
         except* Exception as group:
             for error in _flatten_errors(group):
                 log.failure("channel.fault", error, device=self.peer.device.hex()[:16])
-        # After `close`, a task that sends fails at once, and may end the work before `_await_close_request`
+        # After `close`, a task that sends fails at once, and may end the group before `_await_close_request`
         # does.
         if self._close_requested.done():
             ends.append(self._close_requested.result())
-        # What the peer did wrong says more than that the connection then broke.
+        # The peer's fault is a more useful reason than the broken connection that followed.
         return next(
             (end for end in ends if end is not _CONNECTION_LOST),
             _CONNECTION_LOST if ends else _INTERNAL_ERROR,
@@ -294,7 +307,7 @@ class Connection:
         try:
             await serve(self)
         except ConnectionClosed:
-            # Of this connection, which then ends in the other tasks, or of another one.
+            # Either this connection closed, and the other tasks will end it, or another connection did.
             return
 
     async def _await_close_request(self) -> NoReturn:
@@ -346,7 +359,7 @@ class Connection:
     ) -> None:
         message, request = envelope.message, envelope.request
         if envelope.reply is not None:
-            # One that nobody waits for any more came after a timeout: no fault, but unasked.
+            # A reply that arrives after its timeout is no fault, but counts as unrequested traffic.
             if not await self._own_requests.on_reply(envelope.reply, message):
                 await self._throttle(size)
             return
@@ -389,7 +402,8 @@ class Connection:
         try:
             await self._own_requests.ping(timeout_s)
         except TimeoutError:
-            # While a frame waits here for its turn nothing is read: then the peer is not the silent one.
+            # Nothing is read while a frame waits to be dispatched, so the silence is not the peer's fault
+            # then.
             if self._last_frame_at < sent_at and not self._is_dispatching:
                 raise _EndSignal(ConnectionEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
         else:

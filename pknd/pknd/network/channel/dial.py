@@ -1,4 +1,4 @@
-"""Connecting to a listener: TLS, the key in its certificate, the WebSocket, the handshake."""
+"""Client side of a connection: TLS, the key in the certificate, the WebSocket and the handshake."""
 
 from __future__ import annotations
 
@@ -37,10 +37,13 @@ DENIED_NOTICE = Notice("this system denies pkn the connection", code=NoticeCode.
 NONCE_BYTES = 32
 _PROXY_HEAD_START_SECONDS = 1.0
 _PROXY_RACE_SECONDS = 6.5
-"""Less than the patience of `pkn join` and `pkn connect`, so that they can name the proxy."""
+"""Time for the proxied and the direct attempt.
+
+It is less than the timeout of `pkn join` and `pkn connect`, so that their error can name the proxy.
+"""
 FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
 AwaitTurn = Callable[[], Awaitable[None]]
-"""Awaited once the listener has answered, before the handshake."""
+"""Callback that is awaited once the listener has answered, before the handshake."""
 
 
 @value_class
@@ -50,14 +53,14 @@ class DialResult:
     socket: FrameSocket
     peer: PeerAuthenticated
     address: str
-    """Of the listener, as the system knows it: what a name meant when it was dialled."""
+    """The listener's IP address, to which the host name resolved when it was dialled."""
     time_ms: int | None
     """The listener's clock, to the second, in ms since 1970."""
     tunnel: Tunnel | None = None
 
 
 class _WebSocket(aiohttp.ClientWebSocketResponse):
-    """Keeps the listener's answer, which holds the connection, and the time that it names."""
+    """WebSocket that keeps the HTTP response, which owns the connection, and the time in its header."""
 
     def __init__(
         self,
@@ -84,6 +87,7 @@ class _Connector(aiohttp.TCPConnector):
 
     @contextlib.contextmanager
     def register_socket(self, connection: socket.socket) -> Iterator[str]:
+        """Register a connected socket and yield its made-up host name. Close it if it stays unused."""
         name = f"{next(self._numbers)}.invalid"
         self._sockets_by_name[name] = [connection]
         try:
@@ -112,8 +116,10 @@ class _Connector(aiohttp.TCPConnector):
 
 
 class DialClient:
-    """Opens WebSockets to other daemons. Until the key in its certificate is known, nothing is sent to one
-    but the request for the WebSocket."""
+    """Client that opens WebSockets to other daemons.
+
+    It sends nothing but the WebSocket request until it knows the key in the listener's certificate.
+    """
 
     def __init__(
         self, limits: Limits, *, random_bytes: Callable[[int], bytes], find_tunnel: FindTunnel | None = None
@@ -149,10 +155,11 @@ class DialClient:
         person: AuthorId | None = None,
         await_turn: AwaitTurn | None = None,
     ) -> DialResult:
-        """Connect and authenticate; `find_device_record` gives the `device` record of a device if it is
-        held, and is not
-        waited for: what it has not given when the proof is made, the listener sends. `check_peer` may refuse
-        the peer with a ChannelError. `connected_socket` is a connection to use in place of a new one.
+        """Connect to a listener and authenticate it.
+
+        `find_device_record` returns a device's stored `device` record. The handshake does not wait for it: if
+        it has no result when the proof is made, the listener sends the record. `check_peer` may refuse the
+        peer by raising ChannelError. `connected_socket` is used in place of a new connection.
 
         Raises:
             ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
@@ -216,7 +223,10 @@ class DialClient:
     async def _race_proxy_and_direct(
         self, tunnel: Tunnel
     ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
-        """Try the proxy, and the direct way too if it fails or is slow: a laptop leaves its office."""
+        """Try the proxy, and also a direct connection if the proxy fails or is slow.
+
+        A laptop may have left the office whose proxy it is set to use.
+        """
 
         async def open_directly() -> aiohttp.ClientWebSocketResponse:
             await asyncio.wait([proxied], timeout=_PROXY_HEAD_START_SECONDS)
@@ -289,8 +299,9 @@ class DialClient:
 async def _prefetch_device_record(
     find_device_record: Callable[[DeviceId], Awaitable[bytes | None]], device: DeviceId
 ) -> AsyncIterator[Callable[[], bytes | None]]:
-    """`find_device_record` under way for as long as the block lasts: gives what it found, None while there
-    is nothing.
+    """Look up a device's record in the background while the `with` block runs.
+
+    Yield a function that returns the record, or None while there is no result.
     """
     results: list[bytes | None] = []
 
@@ -298,7 +309,7 @@ async def _prefetch_device_record(
         try:
             results.append(await find_device_record(device))
         except Exception as error:
-            # The listener's record comes with its welcome then: no reason to go without the connection.
+            # The listener then sends its record with its welcome, so the connection can go ahead.
             log.failure("channel.fault", error, device=device.hex()[:16])
 
     read_task = asyncio.create_task(read())
@@ -310,7 +321,7 @@ async def _prefetch_device_record(
 
 
 def _parse_http_date(date: str) -> int | None:
-    """The moment of an HTTP date (RFC 9110, 5.6.7); None where it is none."""
+    """Parse an HTTP date (RFC 9110, 5.6.7) into ms since 1970. Return None if it is invalid."""
     try:
         return int(parsedate_to_datetime(date).timestamp() * 1000)
     except (ValueError, OverflowError):
@@ -359,7 +370,7 @@ def _describe_os_error(error: OSError) -> str:
 
 
 def _abort(websocket: aiohttp.ClientWebSocketResponse) -> None:
-    """Drop the connection: what waits to be sent is given up. The library has no word for it."""
+    """Drop the connection and discard unsent data. aiohttp has no method for this."""
     connection: socket.socket | None = websocket.get_extra_info("socket")
     if connection is not None:
         with contextlib.suppress(OSError):
@@ -371,7 +382,7 @@ def _abort(websocket: aiohttp.ClientWebSocketResponse) -> None:
 async def _refuse_redirects(
     request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """A listener must not send us elsewhere: into the user's own network, for one."""
+    """Refuse redirects, which could lead into the user's own network, for example."""
     response = await handler(request)
     if 300 <= response.status < 400:
         response.close()

@@ -2,8 +2,8 @@
 
 
 class ConnectionClosed(Exception):
-    """The connection ended before the reply came."""
+    """The connection ended before the reply arrived."""
 
 
 class SourceBusy(ConnectionClosed):
-    """The peer gives no further block at the moment."""
+    """The peer refuses to send another block at the moment."""

@@ -1,4 +1,4 @@
-"""Records that a peer gives on request, with a bound on the length of its answer."""
+"""Request for records from a peer, with a limit on the length of its answer."""
 
 from __future__ import annotations
 
@@ -11,13 +11,15 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import KIB
 
 BYTES_PER_RECORD = 2 * RECORD_BYTES
-"""Room for each record that is asked for, and for the devices of its author."""
+"""Allowance for each requested record, and for the device records of its author."""
 
 
 async def fetch_records(
     connection: Connection, fetch: m.Fetch, *, timeout_s: float
 ) -> AsyncGenerator[m.Records, None]:
-    """Give the parts of a peer's answer. The last one has `more` if the answer was longer than it may be.
+    """Request records, and yield the parts of the peer's answer.
+
+    If the answer is cut off at the length limit, the last part has `more` set.
 
     Raises:
         ConnectionClosed, TimeoutError: the peer did not answer.

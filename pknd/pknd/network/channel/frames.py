@@ -1,4 +1,4 @@
-"""Binary frames over a WebSocket, of whichever side; everything else on it is an end with a reason."""
+"""Binary frames over a client's or server's WebSocket. Other data ends the connection with a reason."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from pkn_protocol.channel.messages import Close, Envelope
 WebSocket: TypeAlias = web.WebSocketResponse | aiohttp.ClientWebSocketResponse
 
 MAX_FRAME_BYTES = LARGEST_MESSAGE + 1
-"""The library refuses what is as long as its limit."""
+"""One more than the largest message, because aiohttp refuses a frame that equals its limit."""
 _MAX_CONTROL_FRAMES = 64
-"""Pings of the WebSocket itself without a message between them; ours are messages."""
+"""WebSocket pings and pongs allowed without a message between them. pkn's own pings are messages."""
 _MAX_REASON_BYTES = 123
 """A close frame has at most 125 bytes with its code (RFC 6455, section 5.5)."""
 
@@ -29,7 +29,7 @@ class SocketEnded(Exception):
 
 
 class FrameSocket:
-    """One WebSocket. `abort` drops its connection without a word."""
+    """WebSocket that carries binary frames. `abort` drops its connection without notifying the peer."""
 
     def __init__(self, socket: WebSocket, abort: Callable[[], None], *, close_seconds: float) -> None:
         self._socket = socket
@@ -49,7 +49,7 @@ class FrameSocket:
             raise SocketEnded(str(error) or "the connection was lost") from error
 
     async def receive(self) -> bytes:
-        """The next binary frame.
+        """Wait for the next binary frame and return it.
 
         Raises:
             SocketEnded: the connection is gone.
@@ -75,11 +75,11 @@ class FrameSocket:
                     )
 
     async def close(self, code: CloseCode, reason: str, *, notify_peer: bool = True) -> None:
-        """Close within `close_seconds`; however it goes, the connection is gone afterwards.
+        """Close the connection within `close_seconds`, and abort it in any case.
 
-        With `notify_peer` a `close` message goes first, and what the other end had sent before it read that
-        is passed
-        over: to drop the connection with something unread could drop the message too (RFC 1122, 4.2.2.13).
+        With `notify_peer`, a `close` message is sent first, and the frames that the peer sent before reading
+        it are discarded. Dropping a connection with unread data could lose that message too (RFC 1122,
+        4.2.2.13).
         """
         try:
             with contextlib.suppress(

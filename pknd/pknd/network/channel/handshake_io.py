@@ -1,4 +1,4 @@
-"""The handshake over a WebSocket: the machines of `pkn_protocol` moved by frames (SPEC, Channel)."""
+"""Drivers that run the handshake state machines of `pkn_protocol` over a WebSocket (SPEC, Channel)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.network.channel.frames import FrameSocket, SocketEnded
 
 
 async def run_client_handshake(socket: FrameSocket, handshake: ClientHandshake) -> PeerAuthenticated:
-    """Who the listening side is.
+    """Run the dialling side of the handshake, and return the authenticated listener.
 
     Raises:
         ChannelError: it is not spoken with, or does not want to; SocketEnded: it went away.
@@ -32,9 +32,10 @@ async def run_server_handshake(
     check_peer: Callable[[PeerAuthenticated], None],
     check_claim: Callable[[AuthorId], Awaitable[None]],
 ) -> PeerAuthenticated:
-    """Who the dialling side is; `check_peer` may refuse it with a ChannelError before it is welcomed.
+    """Run the listening side of the handshake, and return the authenticated client.
 
-    `check_claim` may do so before this side has named its author.
+    `check_peer` may refuse the client by raising ChannelError before it is welcomed. `check_claim` may do so
+    earlier, before this side has revealed its author.
 
     Raises:
         ChannelError: it is not spoken with, or does not want to; SocketEnded: it went away.
@@ -51,7 +52,7 @@ async def run_server_handshake(
 
 
 async def close_failed_handshake(socket: FrameSocket, error: BaseException) -> str:
-    """End a connection whose handshake failed; the reason in words."""
+    """Close a connection whose handshake failed, and return the reason as text."""
     if isinstance(error, ChannelError):
         await socket.close(error.code, error.reason)
         return error.reason

@@ -1,4 +1,4 @@
-"""The TLS listener: who may come in, how long a stranger may take, which request goes where.
+"""TLS listener, which admits connections, enforces the handshake's deadline and routes HTTP requests.
 
 Connections are accepted before TLS, so that floods, garbage and silence cost little and end with a reason.
 """
@@ -26,7 +26,7 @@ from pknd.network.channel.tickets import Tickets, read_ticket
 CHANNEL_PATH = "/v1/channel"
 BLOCKS_PATH = "/v1/blocks/"
 _KEEP_ALIVE_SECONDS = 60.0
-"""A connection for blocks may idle for so long."""
+"""Time for which an HTTP connection for blocks may stay idle."""
 _MAX_LINE_BYTES = 4096
 _MAX_HEADERS = 64
 _SHUTDOWN_SECONDS = 0.3
@@ -34,7 +34,7 @@ _MIN_TLS_SECONDS = 0.001
 
 
 class IncomingConnection:
-    """A connection from its arrival on. Until `end_handshake` it counts as unfinished and has a deadline."""
+    """Accepted connection. Until `end_handshake` it has a deadline, and counts against the budgets."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class IncomingConnection:
         self._on_handshake_over = on_handshake_over
 
     def end_handshake(self) -> None:
-        """It has said who it is, or is gone."""
+        """Record that the connection has authenticated or closed."""
         if not self.is_handshake_over:
             self.is_handshake_over = True
             self._on_handshake_over(self)
@@ -63,7 +63,7 @@ class IncomingConnection:
             self.transport.abort()
 
     def log_refusal(self, reason: str, level: LogLevel = LogLevel.INFO) -> None:
-        """Log why this connection came to nothing."""
+        """Log why this connection was refused."""
         log.event("channel.refused", level, address=self.address, port=self.port, reason=reason)
 
 
@@ -71,7 +71,7 @@ HttpHandler = Callable[[web.BaseRequest, IncomingConnection], Awaitable[web.Stre
 
 
 class Listener:
-    """`on_channel` answers the request for a WebSocket, `on_block` those for blocks."""
+    """TLS server for peers. `on_channel` answers WebSocket requests, and `on_block` requests for blocks."""
 
     def __init__(
         self,
@@ -124,7 +124,7 @@ class Listener:
         )
 
     def stop_listening(self) -> None:
-        """Let nobody in any more."""
+        """Stop accepting connections."""
         for server in self._servers:
             loop = server.get_loop()
             for server_socket in server.sockets:
@@ -134,7 +134,7 @@ class Listener:
         self._servers.clear()
 
     async def stop(self) -> None:
-        """End what is left of all connections."""
+        """Stop listening, and close all remaining connections."""
         self.stop_listening()
         # A task that is cancelled before it began would not close its connection.
         await asyncio.sleep(0)
@@ -145,12 +145,13 @@ class Listener:
                     incoming.abort()
             await self._http.shutdown(_SHUTDOWN_SECONDS)
             for incoming in list(self._incoming.values()):
-                # The end of TLS is not waited for: whoever does not answer it would keep the connection.
+                # Do not wait for the TLS shutdown: a peer that never answers it would keep the connection
+                # open.
                 incoming.abort()
             await asyncio.sleep(0)
 
     def on_accepted(self, transport: asyncio.Transport, route: Route) -> None:
-        """A connection was accepted; nothing was read from it yet."""
+        """Admit or refuse a newly accepted connection, from which nothing has been read yet."""
         peer = transport.get_extra_info("peername") or ("unknown", 0)
         address = str(peer[0]).removeprefix("::ffff:")
         reason = self._handshake_budgets.enter(address, self._clock()) if self._servers else "stopping"
@@ -170,7 +171,7 @@ class Listener:
         self._tasks.begin(self._start_tls(transport, incoming))
 
     async def _start_tls(self, raw: asyncio.Transport, incoming: IncomingConnection) -> None:
-        """TLS, then HTTP; whatever goes wrong ends in a line of the log."""
+        """Set up TLS and pass the connection to the HTTP server. Failures are logged."""
         if self._http is None:
             raw.abort()
             return
@@ -203,7 +204,7 @@ class Listener:
         loop.call_at(incoming.deadline, self._enforce_deadline, incoming)
 
     async def _handle_ticket(self, raw: asyncio.Transport, incoming: IncomingConnection) -> bool:
-        """Hand on or refuse a connection that begins with a ticket. Return False for all others."""
+        """Hand over or refuse a connection that begins with a ticket, and tell whether it had one."""
         with raw.get_extra_info("socket").dup() as connection:
             async with asyncio.timeout_at(incoming.deadline):
                 ticket = await read_ticket(connection)
@@ -212,7 +213,7 @@ class Listener:
         return ticket is not None
 
     def _enforce_deadline(self, incoming: IncomingConnection) -> None:
-        # A channel's handshake has the same deadline and says why it ends; it is given time for that.
+        # A channel's handshake has the same deadline, and gets extra time to tell the peer why it ends.
         if incoming.is_handshake_over or incoming.transport is None or incoming.transport.is_closing():
             return
         if asyncio.get_running_loop().time() < incoming.deadline + self._limits.close_seconds:
@@ -250,7 +251,7 @@ class Listener:
 
 
 def empty_response(status: int) -> web.Response:
-    """An answer without content, and without naming the software."""
+    """Return a response without a body, whose `Server` header hides the HTTP library."""
     return web.Response(status=status, headers={"Server": "pkn"})
 
 
@@ -269,7 +270,7 @@ def _describe_tls_error(error: Exception) -> str:
 
 
 class _AcceptProtocol(asyncio.Protocol):
-    """Hands an accepted connection on, before anything is read."""
+    """Protocol that passes an accepted connection to the listener before anything is read."""
 
     def __init__(self, listener: Listener, route: Route) -> None:
         self._route = route
@@ -301,7 +302,7 @@ class _HttpServer(web.Server):
 
 
 class _HttpLog(logging.LoggerAdapter[logging.Logger]):
-    """What the library has to say of bad requests: one event, and no traceback."""
+    """Logger that turns each of aiohttp's reports of a bad request into one event, without a traceback."""
 
     def __init__(self) -> None:
         super().__init__(logging.getLogger("pkn.http"))

@@ -1,4 +1,4 @@
-"""Connections of this device: the listener, dialling, one connection a device, blocks."""
+"""Manager of this device's connections: listening, dialling, removing duplicates and transferring blocks."""
 
 from __future__ import annotations
 
@@ -51,12 +51,12 @@ from pknd.storage.config.settings import ListenAddress
 
 _TOKEN_BYTES = 32
 _ADMISSION_SECONDS = 20.0
-"""Time in which a guest of a hidden machine shows an invitation."""
+"""Time for a stranger to present an invitation to a hidden machine."""
 HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 
 
 class StrangerGate(Protocol):
-    """The decisions of a machine that may hide from strangers."""
+    """Admission policy of a machine that may hide from strangers."""
 
     def is_shut_out(self, author: AuthorId) -> bool: ...
 
@@ -66,39 +66,39 @@ class StrangerGate(Protocol):
 
 
 class ChannelHandlers(Protocol):
-    """Reactions to connections, messages and requests of peers."""
+    """Callbacks through which the `Network` passes on connections, messages and requests of peers."""
 
     def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
-        """Say why a peer is refused; None if it is welcome."""
+        """Return the reason for refusing a peer, or None if it is welcome."""
 
     def is_near(self, author: AuthorId) -> bool:
         """Tell whether an author is within the horizon."""
         ...
 
     async def read_device_record(self, device: DeviceId) -> bytes | None:
-        """Return the `device` record of a device, if it is held."""
+        """Return the encoded `device` record of a device, if it is stored."""
 
     def on_peer_time(self, device: DeviceId, time_ms: int) -> None:
-        """Note the time (ms since 1970) that a dialled listener has told."""
+        """Record the time (ms since 1970) that a dialled listener has reported."""
 
     async def serve(self, connection: Connection) -> None:
-        """Work on a connection as long as it lives; cancelled with it."""
+        """Serve a connection as long as it lives. The task is cancelled when the connection ends."""
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:
-        """Take a message that is no request. The next one waits until this returns."""
+        """Handle a message that is not a request. The next message waits until this returns."""
 
     def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
-        """Answer a request."""
+        """Yield the replies to a request."""
         ...
 
     async def read_block(self, connection: Connection, cid: Cid) -> bytes | None:
-        """Return a block that the peer may see."""
+        """Return a block, or None if it is missing or the peer may not see it."""
 
     def on_violation(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
-        """Note that a peer broke the protocol."""
+        """Record that a peer broke the protocol."""
 
     def on_disconnected(self, connection: Connection) -> None:
-        """Note the end of a connection."""
+        """Handle the end of a connection."""
 
 
 class Network:
@@ -150,11 +150,11 @@ class Network:
         )
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
-        """Opens a connection for blocks to a peer that may be behind a router."""
+        """Callback that opens a socket for blocks to a peer that may be behind a router."""
         self.is_lan_denied: Callable[[], bool] = lambda: False
-        """Tells whether the system denies this program the local network."""
+        """Callback that tells whether the system denies this program access to the local network."""
         self.pending_address: ListenAddress | None = None
-        """The address to listen on, while this machine lacks it."""
+        """The address to listen on, as long as no adapter of this machine has it."""
         self.gate: StrangerGate | None = None
         self._awaiting_admission = 0
         self._listener = Listener(
@@ -170,7 +170,7 @@ class Network:
 
     @property
     def connections(self) -> dict[DeviceId, Connection]:
-        """The connections in use, one a device."""
+        """The connections in use, one for each device."""
         return self._registry.connections
 
     def is_connected(self, device: DeviceId) -> bool:
@@ -183,7 +183,9 @@ class Network:
     async def start(
         self, listen: ListenAddress, handlers: ChannelHandlers, *, may_wait: bool = False
     ) -> None:
-        """Listen, and let `handlers` react to peers. `may_wait` leaves an absent address to `listen`.
+        """Start listening, and pass the events of peers to `handlers`.
+
+        With `may_wait`, an address that no adapter has yet is kept in `pending_address` for a later `listen`.
 
         Raises:
             PortInUse: the port that was asked for is taken, or the address is not this machine's.
@@ -237,20 +239,20 @@ class Network:
         try:
             return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn)
         except ConnectionError as error:
-            # macOS words its denial as a missing route.
+            # macOS reports its denial as a missing route.
             if NoticeCode.NO_ROUTE.matches(*error.args) and not is_public(host) and self.is_lan_denied():
                 raise ConnectionError(DENIED_NOTICE) from error
             raise
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
-        """Do as `dial` over a connected socket, which belongs to the network from now on."""
+        """Do as `dial`, but over a connected socket, of which this takes ownership."""
         with connection:
             host, port = connection.getpeername()[:2]
             expected = None if route.contact is None else route.contact.device
             return await self._dial(host, port, expected, route, connection)
 
     async def adopt(self, connection: socket.socket, route: Route) -> None:
-        """Be the server on a connected socket, which belongs to the network from now on."""
+        """Act as the server on a connected socket, of which this takes ownership."""
         await self._listener.adopt(connection, route)
 
     async def _dial(
@@ -294,7 +296,7 @@ class Network:
         return await registered
 
     async def drop(self, device: DeviceId, reason: str) -> None:
-        """Close the connection to a device, as one that is too many."""
+        """Close the connection to a device, with the code for too many connections."""
         connection = self.connections.get(device)
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
@@ -344,7 +346,7 @@ class Network:
         ):
             await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN_REASON))
             return websocket
-        # A task of its own, so that the end of the request does not cut the connection's last words short.
+        # Use a separate task, so that the end of the HTTP request does not cut off the closing messages.
         task = self._tasks.begin(self._register_and_run(connection, None))
         await asyncio.wait((task,))
         return websocket
@@ -354,7 +356,10 @@ class Network:
             raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
 
     async def _await_admission(self, connection: Connection, gate: StrangerGate) -> bool:
-        """Wait for a stranger's invitation. No service knows the connection yet, so it learns nothing."""
+        """Wait for a stranger's invitation, and tell whether it was admitted.
+
+        No service knows the connection yet, so the stranger learns nothing.
+        """
         if self._awaiting_admission >= self._limits.max_strangers:
             return False
         self._awaiting_admission += 1
@@ -370,7 +375,7 @@ class Network:
     async def _register_and_run(
         self, connection: Connection, registered: asyncio.Future[Connection] | None
     ) -> None:
-        """Serve a connection until it ends, if it is the one that stays."""
+        """Register a connection and run it until it ends, unless it is dropped as a duplicate."""
         try:
             winner = await self._registry.register(connection, now=self._clock())
         except BaseException:
@@ -488,7 +493,7 @@ class Network:
 
 @value_class
 class _Clients:
-    """What is there between `start` and `stop`."""
+    """The clients that exist between `start` and `stop`."""
 
     dial_client: DialClient
     bulk_client: BulkClient
@@ -497,7 +502,7 @@ class _Clients:
 def _open_socket_threadsafe(
     loop: asyncio.AbstractEventLoop, start_opening: Callable[[], asyncio.Task[socket.socket]]
 ) -> Future[socket.socket]:
-    """Have the loop open a socket. If the thread gives up meanwhile, the socket is closed."""
+    """Have the event loop open a socket for a thread. If the thread gives up meanwhile, close the socket."""
     future: Future[socket.socket] = Future()
 
     def hand_over(task: asyncio.Task[socket.socket]) -> None:

@@ -1,4 +1,4 @@
-"""HTTP connections to one certificate and no other, for threads; kept for a while for the next request."""
+"""Blocking HTTP connections that are pinned to one certificate, and a pool of idle ones for reuse."""
 
 from __future__ import annotations
 
@@ -18,36 +18,39 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.limits import Limits
 
 _IDLE_SECONDS = 30.0
-"""Half of what the other side keeps an idle connection for."""
+"""Time for which an idle connection is kept, which is half of the listener's keep-alive time."""
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_HEAD_BYTES = 16 * 1024
-"""Status line and headers, and what was read along of the body: a listener here sends some 250 bytes."""
+"""Limit for the status line, the headers and body bytes read with them. pkn sends some 250 bytes."""
 _PIECE_SECONDS = 0.25
-"""As often as the owner looks at how far a transfer is. Over a fast way a piece is full long before."""
+"""Longest time spent filling one piece, which matches how often a download checks its progress.
+
+On a fast link a piece is full long before.
+"""
 
 
 @value_class
 class BlockSource:
-    """Where a peer gives blocks: the SHA-256 of its certificate, and the token that opens them."""
+    """Address at which a peer serves blocks, with the SHA-256 of its certificate and the access token."""
 
     host: str
     port: int
     certificate: bytes
     token: bytes
     opener: Callable[[], Future[socket.socket]] | None = field(default=None, compare=False)
-    """Opens a connection to a peer that cannot simply be dialled."""
+    """Callback that opens a socket to a peer that cannot be dialled directly."""
     is_relayed: bool = False
-    """Each connection takes one of a friend's few pipes, so there is only one."""
+    """Whether a friend relays the bytes. The friend has few relay slots, so only one connection is used."""
 
 
 class WrongCertificate(Exception):
-    """Somebody else answers there: nothing was sent."""
+    """The server showed another certificate than the pinned one. Nothing was sent to it."""
 
 
 class PinnedConnection:
-    """One TLS connection to a source; the token goes to its certificate alone.
+    """TLS connection to a source, which sends the token only to the holder of the pinned certificate.
 
-    Used by one thread at a time, but for `abort`. Methods raise OSError (of which TimeoutError).
+    One thread at a time may use it, except for `abort`. Methods raise OSError, including TimeoutError.
     """
 
     def __init__(self, source: BlockSource, context: ssl.SSLContext, limits: Limits) -> None:
@@ -68,7 +71,7 @@ class PinnedConnection:
         return self._body is not None and self._body.allows_reuse and not self._aborted
 
     def send_request(self, path: str, headers: Mapping[str, str]) -> ReplyHead:
-        """Send a request; the answer up to its body.
+        """Send a GET request, and return the reply's status and headers.
 
         Raises:
             WrongCertificate, BadReply, OSError.
@@ -85,9 +88,10 @@ class PinnedConnection:
         return head
 
     def read_into(self, buffer: memoryview) -> int:
-        """The next bytes of the body: as many as fit, or as came in a quarter of a second; 0 at its end.
+        """Read body bytes until the buffer is full or a quarter of a second has passed.
 
-        What came before an error is handed over, and the error raised at the next call.
+        Return their number, which is 0 at the end of the body. Bytes received before an error are returned
+        first, and the next call raises the error.
         """
         return 0 if self._body is None else self._body.read_into(buffer)
 
@@ -97,17 +101,18 @@ class PinnedConnection:
             self._tls.close()
 
     def abort(self) -> None:
-        """From another thread: whatever waits on the socket ends. The descriptor stays open until `close`."""
+        """Interrupt, from another thread, any wait on the socket. The descriptor stays open until `close`."""
         self._aborted = True
         if self._socket_future is not None:
             self._socket_future.cancel()
         if self._abortable_socket is not None:
             with contextlib.suppress(OSError):
-                # Of the class below: TLS has a `shutdown` that forgets its state under the reader's feet.
+                # Call the base class, since `SSLSocket.shutdown` drops the TLS state that the reader still
+                # uses.
                 socket.socket.shutdown(self._abortable_socket, socket.SHUT_RDWR)
 
     def _connect_and_verify(self) -> ssl.SSLSocket:
-        """TLS to the source; its certificate is looked at before anything is sent."""
+        """Open a TLS connection to the source, and verify its certificate before anything is sent."""
         tls = self._open_tls()
         certificate = tls.getpeercert(binary_form=True)
         if certificate is None or sha256(certificate).digest() != self.source.certificate:
@@ -162,7 +167,7 @@ class PinnedConnection:
 
 
 def _read_head(tls: ssl.SSLSocket) -> tuple[ReplyHead, bytes]:
-    """Return the head of a reply, and the bytes of its body that came with it."""
+    """Return the head of a reply, and the bytes of its body that were read with it."""
     data = b""
     while HEAD_END not in data:
         if len(data) == _MAX_HEAD_BYTES:
@@ -209,7 +214,7 @@ class _Body:
 
 
 class IdleConnections:
-    """Connections that wait for the next request, the latest used first."""
+    """Thread-safe pool of idle connections. The most recently used one is reused first."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

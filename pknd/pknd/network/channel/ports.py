@@ -1,4 +1,4 @@
-"""The sockets that are listened on."""
+"""Creation of the daemon's listening sockets."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, ListenAddress
 
 PORT_TAKEN_ERRNOS = frozenset({errno.EADDRINUSE, errno.EACCES})
-"""Windows denies the ports that Hyper-V has reserved."""
+"""Errors that mean a port is taken. Windows denies access to the ports that Hyper-V has reserved."""
 _MAX_PORT_ATTEMPTS = 32
-"""From the default port on, when it is taken: several people's daemons on one machine."""
+"""Ports to try from the default port on, since several people's daemons may share one machine."""
 _BACKLOG = 128
 _NO_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
 
 
 class PortInUse(DomainError):
-    """It cannot be listened where it was asked for."""
+    """The daemon cannot listen on the requested address and port."""
 
     def __init__(self, listen: ListenAddress, problem: str) -> None:
         super().__init__(
@@ -34,12 +34,13 @@ class PortInUse(DomainError):
 
 
 class AddressUnavailable(PortInUse):
-    """No adapter has the address, as before a VPN is up."""
+    """No network adapter has the address, for example before a VPN is up."""
 
 
 def open_listening_sockets(listen: ListenAddress) -> list[socket.socket]:
-    """Sockets for an address, or for all of IPv4 and of IPv6, at one port; the default port gives way to the
-    next free one.
+    """Open listening sockets on one port, for one address or for all IPv4 and IPv6 addresses.
+
+    If the default port is taken, the next free one is used.
 
     Raises:
         PortInUse: the port that was asked for is taken, or the address is not this machine's.
@@ -89,7 +90,7 @@ def _bind_and_listen(family: int, host: str, port: int) -> socket.socket:
         if family == socket.AF_INET6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         listener.bind((host, port))
-        # Only this tells that another process listens there already.
+        # Only `listen` reveals that another process listens there already.
         listener.listen(_BACKLOG)
         listener.setblocking(False)
     except BaseException:

@@ -1,8 +1,8 @@
-"""Which connection to a device is the one: of two, one stays, the same on both sides.
+"""Registry of connections, which makes both sides keep the same one of two duplicates.
 
-Each side would choose by what it has seen, and the two have not seen the same. So the side with the smaller
-device key decides alone, and the other obeys: a connection that is new to it waits until the first frame
-shows whether it was chosen. Nothing is sent on it meanwhile, so nothing can be lost with it.
+The two sides have seen different events, and could choose differently. So the side with the smaller device
+key decides alone. The other side holds a new connection back until the first frame shows whether it was
+chosen. Nothing is sent on it meanwhile, so nothing can be lost with it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _DUPLICATE_END = ConnectionEnd(CloseCode.DUPLICATE, "connected already")
 
 
 class DuplicateVerdict(Enum):
-    """What becomes of a second connection to one device."""
+    """Decision about a second connection to the same device."""
 
     KEEP_OLD = auto()
     TAKE_NEW = auto()
@@ -40,26 +40,26 @@ def resolve_duplicate(
     old_relayed: bool = False,
     new_relayed: bool = False,
 ) -> DuplicateVerdict:
-    """Of two connections to one device: `old_age_seconds` is the age of the one that is in use."""
+    """Decide which of two connections to one device stays. The old one is the one in use."""
     if own_device > peer_device:
         return DuplicateVerdict.OTHER_SIDE_DECIDES
     if old_relayed and not new_relayed:
         return DuplicateVerdict.TAKE_NEW
     if new_relayed and not old_relayed and old_age_seconds < limits.handshake_seconds:
-        # The pipe has lost the race against a direct connection.
+        # The relayed connection has lost the race against a direct one.
         return DuplicateVerdict.KEEP_OLD
     if new_outbound:
-        # We dialled because there was none: the one that there is came about meanwhile.
+        # We dialled because there was no connection, so the old one was made meanwhile.
         return DuplicateVerdict.KEEP_OLD
     if old_outbound and old_age_seconds < limits.handshake_seconds:
         # Both dialled at once: theirs may have begun before they knew of ours.
         return DuplicateVerdict.KEEP_OLD
-    # They dial because they have none: what we hold for one is dead, we only have not noticed.
+    # They dial because they have no connection, so ours is dead and we have not noticed yet.
     return DuplicateVerdict.TAKE_NEW
 
 
 class ConnectionRegistry:
-    """The connections in use: at most one a device."""
+    """The connections in use, at most one for each device."""
 
     def __init__(self, own_device: DeviceId, limits: Limits) -> None:
         self.connections: dict[DeviceId, Connection] = {}
@@ -72,10 +72,10 @@ class ConnectionRegistry:
         return iter(list(self.connections.values()))
 
     async def register(self, connection: Connection, *, now: float) -> Connection:
-        """Enter an authenticated connection; the one that stays, which may be another.
+        """Register an authenticated connection. Return the connection that stays, which may be an older one.
 
-        What does not stay is closed. Returns when the connection before is over, so that the two never work
-        at the same time.
+        The other is closed. A replaced connection has ended before this returns, so the two never run at the
+        same time.
         """
         device = connection.peer.device
         lock = self._locks.setdefault(device, asyncio.Lock())
@@ -110,18 +110,18 @@ class ConnectionRegistry:
             return connection
 
     def unregister(self, connection: Connection) -> None:
-        """A connection is over."""
+        """Remove a connection that has ended."""
         if self.connections.get(connection.peer.device) is connection:
             del self.connections[connection.peer.device]
         self._by_token_digest.pop(_token_digest(connection.own_token), None)
 
     def by_token(self, token: bytes) -> Connection | None:
-        """The connection that a token belongs to, while it lives."""
+        """Return the open connection that a token belongs to, or None."""
         connection = self._by_token_digest.get(_token_digest(token))
         return None if connection is None or connection.closed else connection
 
     async def _await_peer_decision(self, connection: Connection) -> ConnectionEnd | None:
-        """None when the other side chose the new connection; else how it ended."""
+        """Wait for the peer's choice. Return None if it chose the new connection, or else how that ended."""
         try:
             async with asyncio.timeout(self._limits.duplicate_seconds):
                 return await connection.await_first_frame()
@@ -130,5 +130,5 @@ class ConnectionRegistry:
 
 
 def _token_digest(token: bytes) -> bytes:
-    """Looked up by digest, so that the time it takes says nothing about the token."""
+    """Hash a token, so that the time a lookup takes reveals nothing about it."""
     return sha256(token).digest()

@@ -1,4 +1,4 @@
-"""Requests both ways over one connection: ours that wait for replies, the peer's that are worked on."""
+"""Bookkeeping of a connection's requests: this side's, which await replies, and the peer's."""
 
 from __future__ import annotations
 
@@ -19,10 +19,7 @@ EnqueueUrgent = Callable[[m.Envelope], bool]
 
 
 class OwnRequests:
-    """Requests that this side made.
-
-    At most `max_open_requests` wait for an answer; the next waits to be sent.
-    """
+    """Requests that this side has sent. At most `max_open_requests` are open, and further ones wait."""
 
     def __init__(self, enqueue: Enqueue, enqueue_urgent: EnqueueUrgent, limits: Limits) -> None:
         self._enqueue = enqueue
@@ -34,7 +31,9 @@ class OwnRequests:
         self._close_error: ConnectionClosed | None = None
 
     async def stream(self, message: m.Message, timeout_s: float) -> AsyncGenerator[m.Message, None]:
-        """The replies to a request; each may take `timeout_s`. Left early, the request is cancelled.
+        """Send a request and yield its replies, waiting up to `timeout_s` for each.
+
+        Closing the generator early cancels the request.
 
         Raises:
             ConnectionClosed, TimeoutError.
@@ -66,7 +65,7 @@ class OwnRequests:
             self._slots.release()
 
     async def ping(self, timeout_s: float) -> None:
-        """Until a ping was answered. It needs no place among the requests, and overtakes what waits.
+        """Send a ping and wait for its answer. It needs no request slot, and overtakes queued frames.
 
         Raises:
             ConnectionClosed, TimeoutError.
@@ -85,7 +84,7 @@ class OwnRequests:
             self._reply_queues.pop(request_id, None)
 
     async def on_reply(self, request_id: int, message: m.Message) -> bool:
-        """Hand a reply to whoever asked; False where nobody waits for it (any more)."""
+        """Pass a reply to the task that sent the request. Return False if no task waits for it."""
         replies = self._reply_queues.get(request_id)
         if replies is None:
             return False
@@ -93,21 +92,21 @@ class OwnRequests:
             async with asyncio.timeout(self._limits.reply_stall_seconds):
                 await replies.put(message)
         except TimeoutError:
-            # The others who wait on this connection must not wait for one who does not read.
+            # One request whose replies are not read must not hold up the others on this connection.
             del self._reply_queues[request_id]
             replies.close(ConnectionClosed("the replies were not read in time"))
             self._enqueue_urgent(m.Envelope(m.Cancel(request_id)))
         return True
 
     def fail_all(self, error: ConnectionClosed) -> None:
-        """The connection is gone: everybody who waits learns it."""
+        """Fail all open and future requests with `error`, because the connection has ended."""
         self._close_error = error
         for replies in self._reply_queues.values():
             replies.close(error)
 
 
 class PeerRequests:
-    """Requests that the peer made: a few are worked on at a time, others wait, too many are a fault."""
+    """Requests that the peer has sent. A few are answered at a time, others wait, too many are a fault."""
 
     def __init__(
         self, enqueue: Enqueue, answer: Callable[[m.Message], AsyncIterator[m.Message]], limits: Limits
@@ -119,7 +118,7 @@ class PeerRequests:
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
     def start(self, tasks: asyncio.TaskGroup, request_id: int, message: m.Message) -> None:
-        """Raises ChannelError: too many at a time, or a number that is in use."""
+        """Start answering a request. Raises ChannelError if too many are open, or if its id is in use."""
         if request_id in self._tasks:
             raise ChannelError(CloseCode.BAD_MESSAGE, f"request {request_id} is being answered already")
         if len(self._tasks) >= self._limits.max_open_requests:
@@ -129,7 +128,10 @@ class PeerRequests:
         task.add_done_callback(lambda done: self._forget(request_id, done))
 
     def cancel(self, request_id: int) -> None:
-        """The peer waits no longer. Its place is free at once, as the peer counts it."""
+        """Stop answering a request that the peer has cancelled.
+
+        Its slot is free at once, because the peer counts it as free.
+        """
         task = self._tasks.pop(request_id, None)
         if task is not None:
             task.cancel()
@@ -149,19 +151,19 @@ class PeerRequests:
             except ChannelError:
                 raise
             except ConnectionClosed as error:
-                # Of this connection, or of another that the answer would have come from.
+                # Either this connection closed, or another one that the answer would have come from.
                 log.event("channel.answer_lost", LogLevel.DEBUG, reason=str(error))
             except Exception as error:
                 log.failure("channel.answer_failed", error, request=type(message).__name__)
             if not answered:
-                # So that the peer need not wait until its patience ends.
+                # Reply anyway, so that the peer need not wait for its timeout.
                 unsupported = m.Unsupported(type(message).__name__.lower())
                 await self._enqueue(m.Envelope(unsupported, reply=request_id))
 
 
 @contextlib.asynccontextmanager
 async def _aclosing(replies: AsyncIterator[m.Message]) -> AsyncIterator[AsyncIterator[m.Message]]:
-    """So that a generator which is left early ends now and not when it is collected."""
+    """Close a generator on leaving the `with` block, and not only when it is garbage-collected."""
     try:
         yield replies
     finally:

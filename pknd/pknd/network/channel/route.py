@@ -1,4 +1,4 @@
-"""The way that a connection takes to a peer."""
+"""The route of a connection to a peer: dialled, hole-punched or relayed."""
 
 from __future__ import annotations
 
@@ -15,20 +15,23 @@ class RouteKind(StrEnum):
     DIALLED = "dialled"
     """One side dialled the other's listener. Only such a connection has an address worth remembering."""
     PUNCHED = "punched"
-    """Both sides connected to each other at the same moment."""
+    """Both sides connected to each other at the same moment, which is called hole punching."""
     RELAYED = "relayed"
     """A friend passes the bytes on. The address of the connection is the friend's."""
 
 
 @value_class
 class Route:
-    """`contact` is the device that the connection was arranged with, `relay` the friend in the middle."""
+    """Description of how a connection reaches its peer.
+
+    `contact` is the device that the connection was arranged with, and `relay` the friend in the middle.
+    """
 
     kind: RouteKind = RouteKind.DIALLED
     contact: Contact | None = None
     relay: Contact | None = None
     tunnel: Tunnel | None = None
-    """Set if this side dialled through a proxy. Further connections take the same way."""
+    """The proxy tunnel, if this side dialled through one. Further connections use it too."""
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
         """Raise ChannelError if the peer is not the one who was introduced."""

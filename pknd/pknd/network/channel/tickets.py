@@ -1,4 +1,4 @@
-"""Tickets: connections to the listener that somebody here waits for (SPEC, Reach)."""
+"""One-time tickets, by which the listener hands a connection to the task that expects it (SPEC, Reach)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pkn_protocol.reach.hashes import TICKET_BYTES, TICKET_PREFIX
 
 
 class Tickets:
-    """Tickets that were handed out. Each admits one connection within `lifetime_seconds`."""
+    """Tickets that have been issued. Each admits one connection within `lifetime_seconds`."""
 
     def __init__(self, random_bytes: Callable[[int], bytes], lifetime_seconds: float) -> None:
         self.lifetime_seconds = lifetime_seconds
@@ -21,7 +21,10 @@ class Tickets:
 
     @contextlib.contextmanager
     def issue(self) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
-        """Give a ticket and its future connection, which fails with TimeoutError. Both end with the block."""
+        """Yield a new ticket and a future for the socket that presents it.
+
+        The future fails with TimeoutError if the ticket expires. Both end with the `with` block.
+        """
         loop = asyncio.get_running_loop()
         ticket = self._random_bytes(TICKET_BYTES)
         # Looked up by digest, so that the time it takes says nothing about the ticket.

@@ -1,7 +1,7 @@
-"""TLS: a self-signed certificate that carries the device key, and a look at the other's (SPEC, Channel).
+"""TLS with self-signed certificates that carry the device key (SPEC, Channel).
 
-Certificates are not checked by chains of authorities but by the key in them: TLS 1.3 proves that the other
-end holds it, the handshake inside says whose it is.
+A certificate is checked by its key, not by a chain of authorities. TLS 1.3 proves that the other end holds
+the key, and the handshake inside it says whose key it is.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from cryptography.x509.oid import NameOID
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 
-# Certificates are made anew at each start and looked at only for their key, so dates do not matter.
+# Certificates are created at each start and only their key is checked, so dates do not matter.
 _VALID_FROM = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
 _VALID_UNTIL = datetime.datetime(2120, 1, 1, tzinfo=datetime.UTC)
 
@@ -44,7 +44,7 @@ class Certificate:
 
 
 def make_certificate(device_key: Ed25519Key) -> Certificate:
-    """The certificate of a device: nothing in it but the key says anything."""
+    """Create the self-signed certificate of a device. Only its key has a meaning."""
     key = Ed25519PrivateKey.from_private_bytes(device_key.seed)
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "pkn")])
     certificate = (
@@ -65,8 +65,11 @@ def make_certificate(device_key: Ed25519Key) -> Certificate:
 
 
 def server_context(certificate: Certificate, *, random_bytes: Callable[[int], bytes]) -> ssl.SSLContext:
-    """TLS 1.3 with this certificate. OpenSSL reads keys from files alone: one of mode 0600 that is gone at
-    once, and holds the key only under a password that was never outside this process."""
+    """Create a TLS 1.3 server context with this certificate.
+
+    OpenSSL reads keys only from files, so a temporary file of mode 0600 is written and deleted at once. The
+    key in it is encrypted with a password that never leaves this process.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     # Sessions are not resumed: each connection shows its certificate.
@@ -86,7 +89,10 @@ def server_context(certificate: Certificate, *, random_bytes: Callable[[int], by
 
 
 def client_context() -> ssl.SSLContext:
-    """TLS 1.3 with any certificate: its key is compared before anything is sent that matters."""
+    """Create a TLS 1.3 client context that accepts any certificate.
+
+    The caller compares the certificate's key before it sends anything that matters.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False
@@ -95,7 +101,7 @@ def client_context() -> ssl.SSLContext:
 
 
 def certificate_key(der: bytes) -> bytes | None:
-    """The Ed25519 key in a certificate; None where it has none."""
+    """Return the Ed25519 key in a certificate, or None if it has none."""
     try:
         key = x509.load_der_x509_certificate(der).public_key()
     except (ValueError, x509.InvalidVersion, x509.UnsupportedGeneralNameType):

@@ -1,7 +1,7 @@
-"""Transfers in threads: some at a time from each source, the next one begun without asking the event loop.
+"""Thread pool for block transfers, with a limit for each source.
 
-The loop is busy for milliseconds now and then; a connection that had to wait for it between two blocks would
-stand still for as long.
+A thread starts the next transfer without asking the event loop. The loop is sometimes busy for milliseconds,
+and a connection that waited for it between two blocks would stall for as long.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ from pknd.network.channel.errors import ConnectionClosed
 
 
 class Transfer(Protocol):
-    """What a lane does for one block."""
+    """Download of one block, which the pool runs in a thread."""
 
     def run(self) -> bool:
-        """In a thread; raises what the one who waits is told."""
+        """Do the transfer in a thread. The result or exception is passed to the waiting task."""
         ...
 
     def abort(self) -> None:
-        """From another thread: end soon."""
+        """Make the transfer end soon. Call this from another thread."""
         ...
 
 
@@ -38,7 +38,7 @@ class _Job:
     future: asyncio.Future[bool]
     timer: asyncio.TimerHandle | None = None
     started_at: float | None = None
-    """On the monotonic clock; None while it waits for a thread."""
+    """Time on the monotonic clock, or None while the job waits for a thread."""
     result: bool | Exception = False
     is_finished: bool = False
     is_timed_out: bool = False
@@ -51,7 +51,10 @@ class _SourceQueue:
 
 
 class TransferPool:
-    """At most `threads` transfers at a time. Used from one event loop."""
+    """Pool that runs at most `threads` transfers at a time, each for at most `seconds`.
+
+    Use it from one event loop only.
+    """
 
     def __init__(self, threads: int, seconds: float) -> None:
         self._executor: ThreadPoolExecutor = background_threads(threads, "pkn-bulk")
@@ -61,12 +64,13 @@ class TransferPool:
         self._running: set[_Job] = set()
         self._finished_jobs: list[_Job] = []
         self._queued_workers = 0
-        """Lanes that could work if they had a thread."""
+        """Number of submitted workers that still wait for a thread."""
         self._closed = False
 
     async def run(self, source: Hashable, transfer: Transfer, *, concurrency: int) -> bool:
-        """Have a transfer run, beside fewer than `concurrency` others from that source. When this returns or
-        raises, cancelled or not, no thread works on it any more.
+        """Run a transfer, with at most `concurrency` running for its source, and return its result.
+
+        When this returns, raises or is cancelled, no thread works on the transfer any more.
 
         Raises:
             ConnectionClosed: it took longer than `seconds` once it had begun. Whatever the transfer raises.
@@ -89,7 +93,7 @@ class TransferPool:
             job.timer.cancel()
 
     async def close(self) -> None:
-        """Break off what is under way, and let nothing begin."""
+        """Abort the transfers in progress, and refuse new ones."""
         with self._lock:
             self._closed = True
             for job in self._running:
@@ -107,7 +111,7 @@ class TransferPool:
                 self._submit_worker(source, queue)
 
     def _withdraw(self, source: Hashable, job: _Job) -> bool:
-        """Take a transfer back that has not begun; whether that was in time."""
+        """Remove a job that has not started from its queue, and tell whether it was still there."""
         with self._lock:
             queue = self._queues.get(source)
             if queue is None or job not in queue.waiting:
@@ -116,7 +120,10 @@ class TransferPool:
             return True
 
     def _check_timeout(self, job: _Job) -> None:
-        """Waiting for a thread is not the source's slowness: only the time since it began counts."""
+        """Abort a job that has run for too long, or schedule the next check.
+
+        The wait for a thread does not count, since it is not the source's fault.
+        """
         if job.future.done():
             return
         seconds_left = (
@@ -145,7 +152,7 @@ class TransferPool:
             self._report_finished(job)
             with self._lock:
                 if self._queued_workers and not self._closed:
-                    # With more sources than there are threads for, each has its turn.
+                    # When there are more sources than threads, the sources take turns.
                     self._submit_worker(source, queue)
                     return
 
@@ -169,7 +176,7 @@ class TransferPool:
             self._finished_jobs.append(job)
             is_first = len(self._finished_jobs) == 1
         if is_first:
-            # Those that end until the loop gets round to it are told together.
+            # All jobs that finish before the loop runs this callback are resolved together.
             with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
                 job.future.get_loop().call_soon_threadsafe(self._resolve_futures)
 
@@ -189,5 +196,5 @@ class TransferPool:
 
 
 def _ignore_exception(future: asyncio.Future[bool]) -> None:
-    """What nobody waits for any more is no error."""
+    """Mark a future's exception as retrieved, since no task waits for it any more."""
     future.exception()

@@ -27,12 +27,12 @@ _MAX_HEAD_BYTES = 16 * 1024
 
 
 class ProxyFailed(ConnectionError):
-    """The message names the proxy, and never its password."""
+    """Failure to connect through a proxy. The message names the proxy, but never its password."""
 
 
 @value_class
 class Tunnel:
-    """The way to one listener through a proxy. `address` is the host's IP address, or else its name."""
+    """Route to one listener through a proxy. `address` is the host's IP address, or else its name."""
 
     proxy: URL = field(repr=False)
     host: str
@@ -43,7 +43,7 @@ class Tunnel:
         return ProxyFailed(f"the proxy {_format_authority(self.proxy.host or '', self.proxy.port)} {problem}")
 
     async def open(self) -> socket.socket:
-        """Return a socket that ends at the listener; raises ProxyFailed."""
+        """Return a socket that is connected to the listener through the proxy. Raises ProxyFailed."""
         if self.proxy.scheme != "http":
             raise self.make_error("needs an address with http:// to reach peers")
         try:
@@ -76,7 +76,7 @@ class Tunnel:
             lines.append(f"Proxy-Authorization: Basic {b64encode(login.encode()).decode()}")
         await loop.sock_sendall(connection, "\r\n".join(lines).encode() + HEAD_END)
         head = b""
-        # The listener is silent until it is spoken to, so none of its bytes are read along.
+        # The listener never sends first, so this loop cannot consume any of its bytes.
         while HEAD_END not in head:
             if len(head) > _MAX_HEAD_BYTES or not (piece := await loop.sock_recv(connection, 4096)):
                 raise BadReply

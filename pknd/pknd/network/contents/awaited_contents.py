@@ -23,7 +23,7 @@ from pknd.storage.store.records.lookup import get_by_rowid, is_in_row
 from pknd.storage.store.rows import select_in
 
 _MAX_AWAITED_CONTENTS = 100_000
-"""Contents that may still come. Those that wait longest are given up."""
+"""Number of contents that can be awaited at once. The one that has waited longest is dropped first."""
 
 
 @dataclass(slots=True)
@@ -36,20 +36,22 @@ class _AwaitedContent:
 
 
 class AwaitedContents:
-    """Incomplete contents, each known by the block that comes next."""
+    """Incomplete contents whose blocks are expected, each indexed by the block that it needs next."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
         self._by_next_block: FIFOCache[Cid, list[_AwaitedContent]] = FIFOCache(_MAX_AWAITED_CONTENTS)
 
     async def expect(self, records: Sequence[Cid]) -> None:
-        """Wait for the contents of some records, as far as they are missing."""
+        """Start to expect the blocks of those records whose contents are incomplete."""
         for content in await self._env.store.read(partial(self._find_incomplete, records=records)):
             self._expect_next_block(content)
 
     async def store_blocks(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
-        """Store the blocks that are waited for. Return the rows whose content is complete now, and how many
-        contents by others had no room.
+        """Store the expected blocks among `sections`.
+
+        Return the rows whose content is now complete, and the number of other people's contents that had no
+        room.
 
         Raises:
             DiskFull.
@@ -101,7 +103,7 @@ class AwaitedContents:
         return contents
 
     def _write_large_blocks(self, blocks: Sequence[tuple[Cid, bytes, _AwaitedContent]]) -> None:
-        """Bring large blocks to the disk before the transaction, which would wait for them; blocking."""
+        """Write large blocks to disk ahead of the transaction, which would wait for them. This blocks."""
         files = self._env.store.files
         try:
             for cid, block, _ in blocks:
@@ -139,7 +141,7 @@ class AwaitedContents:
 
 
 def _advance_walk(walk: PayloadWalk, block: bytes) -> bool:
-    """Take a block whose digest was checked; False where its author's tree is invalid."""
+    """Advance the walk past a block whose digest was checked. Return False if the payload tree is invalid."""
     wanted = walk.wanted
     if wanted is None:
         return False

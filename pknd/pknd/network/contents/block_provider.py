@@ -1,4 +1,4 @@
-"""Blocks for peers: access check and reading, in threads of their own."""
+"""Provider of blocks for peers, which checks access and reads in its own threads."""
 
 from __future__ import annotations
 
@@ -20,13 +20,19 @@ from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_
 _READ_THREADS = 3
 """Reading and checking a block takes milliseconds of CPU; a block of an own file is sealed as well."""
 _MAX_CACHED_BLOCKS = 8
-"""Blocks of up to 1 MiB. One that is requested in parts, or by several peers at a time, is read once."""
+"""Cached blocks, of up to 1 MiB each.
+
+A block that is requested in parts, or by several peers at a time, is read only once.
+"""
 
 _MAX_RECENT_SCOPES = 8
 
 
 class BlockProvider:
-    """Provider of blocks. `may_see` tells whether a peer may have records of a scope."""
+    """Service that answers peers' requests for blocks.
+
+    `may_see` tells whether a peer may have the records of a scope.
+    """
 
     def __init__(self, env: Environment, may_see: Callable[[Connection, bytes], bool]) -> None:
         self._env = env
@@ -34,10 +40,13 @@ class BlockProvider:
         self._threads = background_threads(_READ_THREADS, "pkn-give")
         self._cache = Memo(_MAX_CACHED_BLOCKS)
         self._recent_scopes: list[bytes] = []
-        """Scopes of the blocks that were given last."""
+        """Scopes of the blocks that were served most recently."""
 
     async def which(self, connection: Connection, have: m.Have) -> m.Holds:
-        """Tell the peer which blocks it can have. A block that it may not see counts as missing."""
+        """Answer a `have` request with the blocks that the peer can get.
+
+        A block that the peer may not see counts as missing.
+        """
 
         def read_scopes(db: sqlite3.Connection) -> list[set[bytes]]:
             unreadable = cids_of_lost_originals(db, have.cids) | self._env.store.files.damaged_cids
@@ -53,7 +62,7 @@ class BlockProvider:
         """
         files = self._env.store.files
         slot: Slot[bytes] = self._cache.slot(cid)
-        # Most blocks belong to the scopes of the last ones. Then one call in a thread does all.
+        # Most blocks belong to a recently served scope. Then one call in a thread both checks and reads.
         visible_scopes = frozenset(scope for scope in self._recent_scopes if self._may_see(connection, scope))
 
         def read_if_visible(db: sqlite3.Connection) -> tuple[set[bytes], bytes | None]:

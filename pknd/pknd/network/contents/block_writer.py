@@ -25,14 +25,17 @@ from pknd.storage.store.errors import translate_error
 _MAX_GROUP_BLOCKS = 16
 """16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
 _GATHER_S = 0.08
-"""Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
+"""Time to wait for a full group, which is what a group takes to arrive at 200 MB/s.
+
+Each group costs syncs, a transaction and a new plan of the next blocks.
+"""
 MAX_UNWRITTEN_BLOCKS = 32
-"""Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
+"""Received blocks whose files are still open. At this limit fetching waits for the disk to catch up."""
 
 
 @value_class
 class ReceivedBlock:
-    """A verified block, in memory or in a file under another name."""
+    """Verified block that is still in memory or in a temporary file."""
 
     cid: Cid
     block: bytes | PartialFile
@@ -105,7 +108,7 @@ class BlockWriter:
                 await self._on_written(written, lost)
 
     async def _wait_for_full_group(self) -> None:
-        """Wait a moment for a full group, if a whole block shows that more may follow."""
+        """Wait a moment for a full group, if a block of full size shows that more may follow."""
         with suppress(TimeoutError):
             async with asyncio.timeout(_GATHER_S):
                 while 0 < len(self._waiting) < _MAX_GROUP_BLOCKS and self._waiting[-1].size == BLOCK_BYTES:

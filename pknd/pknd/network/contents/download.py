@@ -1,4 +1,4 @@
-"""One payload on its way here: from everybody who has parts of it, each kept as it comes."""
+"""Download of one payload from all peers that have parts of it. Blocks are stored as they arrive."""
 
 from __future__ import annotations
 
@@ -30,15 +30,22 @@ from pknd.storage.store.errors import translate_error
 from pknd.storage.store.records.lookup import StoredRecord
 
 STALL_TIMEOUT_S = 30.0
-"""When nobody who is here has what is missing, though something came: a daemon that restarts is back then."""
+"""Time to wait when some chunks have arrived, but no connected peer has the rest.
+
+A daemon that restarts is back within this time.
+"""
 SHORT_STALL_TIMEOUT_S = 4.0
-"""The same when only manifests came, or its author is connected and lacks a part: by then all were asked once
-more, as one may be fetching it itself."""
+"""Shorter wait, for when only manifests have arrived, or the connected author is missing a part.
+
+By then all peers have been asked again, since one of them may be fetching the content itself.
+"""
 _TICK_S = 0.25
 _HAVE_TIMEOUT_S = 10.0
 _REJOIN_INTERVAL_S = 10.0
-"""So often a connected source that the schedule has dropped gets another try. Only while others bring blocks,
-so that a download from failing sources still ends."""
+"""Interval at which a connected source that the schedule has dropped gets another try.
+
+This happens only while others deliver blocks, so that a download from failing sources still ends.
+"""
 _AUTHOR_PREFERENCE, _OTHER_PREFERENCE = 0.0, 1.0
 
 
@@ -69,10 +76,11 @@ class _BlockFetch:
 
 
 class ContentDownload:
-    """`run` once.
+    """Download of one item's payload from the connected peers. Call `run` once.
 
-    `done_bytes` and `total_bytes` count stored bytes, those included that an earlier run has left here.
-    `on_absent` is told each device that answers that it has not got the payload's first block."""
+    `done_bytes` and `total_bytes` count bytes as they are stored, including those from an earlier run.
+    `on_absent` is called with each device that answers that it does not have the payload's first block.
+    """
 
     def __init__(
         self,
@@ -86,13 +94,13 @@ class ContentDownload:
         self.total_bytes = stored_size(payload.size, sealed=payload.key is not None)
         self.changes = ChangeSignal()
         self.is_missing_at_author = False
-        """The device that published it, connected, has answered that a part of it is not to be had there."""
+        """Whether the device that published the item has answered that it is missing a part."""
         self.is_abandoned = False
-        """Nobody waits for it any more: it ends as soon as something would have to be fetched."""
+        """Whether all followers have left. The download then ends as soon as it would have to fetch."""
         self.allowed_sources: Collection[AuthorId] = ()
-        """If set, no other people learn of the download."""
+        """The only people to ask, so that no others learn of the download. Empty means all."""
         self.last_resort: Callable[[], Awaitable[bool]] | None = None
-        """Called once if no source has the content. It tells whether one may have it now."""
+        """Callback for when no source has the content, called once. It tells whether one may have it now."""
         self._env = env
         self._connections = connections
         self._item = FetchedItem(env.store, stored)
@@ -117,16 +125,16 @@ class ContentDownload:
 
     @property
     def has_fetched_all(self) -> bool:
-        """Whether nothing is to be fetched that is known of: what came is to be kept, the end to be noted."""
+        """Whether all known blocks have arrived, so that only storing them and marking the end remain."""
         return self._missing.is_window_filled and not self._missing.window and not self._fetches
 
     def prioritise_from(self, offset: int) -> None:
-        """A reader waits at that stored byte: what follows it comes first."""
+        """Fetch the blocks from this offset of the stored bytes first, because a reader waits there."""
         if self._missing.prioritise_from(offset):
             self._wake.set()
 
     async def run(self) -> bool:
-        """Whether the payload is here now.
+        """Download the payload, and tell whether it is now complete.
 
         Raises:
             BadManifest: its author's tree is invalid. ItemGone. DiskFull. NothingStays.
@@ -186,7 +194,7 @@ class ContentDownload:
             await self._wake.wait(_TICK_S)
 
     def _is_stuck(self, now: float) -> bool:
-        """Whether it has been hopeless for too long."""
+        """Tell whether no source has offered the missing blocks for too long."""
         if self._fetches or self._writer.pending_cids or not self._schedule.is_hopeless(now):
             self._stuck_since = None
             return False
@@ -206,7 +214,7 @@ class ContentDownload:
         for connection in self._sources - connections:
             self._schedule.leave(connection)
         self._sources &= connections
-        # Up to one block it is cheaper to try than to ask.
+        # For a payload of one block, requesting it is cheaper than asking who has it.
         assumed = self.total_bytes <= BLOCK_BYTES
         for connection in connections - self._sources:
             base_preference = (
@@ -261,7 +269,7 @@ class ContentDownload:
         self._wake.set()
 
     async def _run_fetch(self, connection: Connection, wanted: WantedBlock) -> None:
-        """Fetch one block, and tell the schedule what became of it."""
+        """Fetch one block, and report the outcome to the schedule."""
         key = connection, wanted.cid
         loss: Loss | None = Loss.BROKEN
         try:
@@ -275,7 +283,7 @@ class ContentDownload:
         except SourceBusy:
             loss = Loss.BUSY
         except ConnectionClosed as error:
-            # The connection may be gone with it.
+            # The peer's connection may have ended too, so check the sources at once.
             self._next_source_check = 0.0
             log.event("fetch.broken", LogLevel.DEBUG, device=_short_device_id(connection), error=str(error))
         except BadBlock as error:
@@ -291,7 +299,7 @@ class ContentDownload:
         self._wake.set()
 
     def _on_fetch_done(self, connection: Connection, cid: Cid, task: asyncio.Task[None]) -> None:
-        """A fetch that was given up before its task began never came to tell the schedule so."""
+        """Report to the schedule a fetch that was cancelled before its task started, and so could not."""
         fetch = self._fetches.get((connection, cid))
         if fetch is None or fetch.task is not task:
             return
@@ -300,7 +308,10 @@ class ContentDownload:
         self._wake.set()
 
     async def _receive_block(self, connection: Connection, wanted: WantedBlock) -> Loss | None:
-        """None: it came, and can stand in its place."""
+        """Fetch a block from one peer, and check that it fits its place in the payload tree.
+
+        Return None on success, or `Loss.ABSENT` if the peer does not provide it.
+        """
         if wanted.most_bytes <= MAX_IN_ROW_BYTES:
             block = await connection.fetch_block(wanted.cid, max_bytes=BLOCK_BYTES)
             if block is None:
@@ -341,11 +352,11 @@ class ContentDownload:
         if received.cid in self._missing and received.cid not in self._writer.pending_cids:
             self._writer.put(received)
         elif isinstance(received.block, PartialFile):
-            # It was given up, another source brought it, and then it came all the same.
+            # This fetch was given up and another source delivered the block, but it arrived anyway.
             received.block.close(keep=False)
 
     async def _on_blocks_written(self, written: Sequence[ReceivedBlock], lost: Sequence[Cid]) -> None:
-        """A group is on disk."""
+        """Update the progress after a group of blocks was written to disk."""
         self._missing.on_blocks_written(written)
         self.done_bytes = min(self.total_bytes, self.done_bytes + sum(received.size for received in written))
         self._wake.set()

@@ -60,40 +60,47 @@ from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
 
 BACKGROUND_BYTES = 64 * 1024
-"""Texts up to this size are fetched in the background, if their author is near enough. Own contents always
-are: they are missing only after a loss, and a friend may hold the last copy."""
+"""Texts up to this size are fetched in the background, if their author is near enough.
+
+The user's own contents always are. They are missing only after a loss, and a friend may have the last copy.
+"""
 BACKGROUND_DISTANCE = 2
 DOCUMENT_BYTES = 32 * 1024 * 1024
 """Documents and long texts up to this size are fetched too, from trusted people and members of the user's
 circles. A sketch lacks most of their words, and earlier releases signed none for documents."""
 _DOCUMENTS_SHARE = 0.5
-"""Of the room, up to which they are fetched. The rest is for notes and for what the user opens."""
+"""Share of `max_disk` up to which documents are fetched. The rest is for notes and what the user opens."""
 BACKGROUND_INTERVAL_S = 60.0
-"""Between two looks at the room. A peer that has connected is first asked again after this time."""
+"""Interval between checks of the free space, and time until a newly connected peer is asked again."""
 FIRST_RETRY_S = 1.0
-"""A peer that passes a record on may not have its text yet."""
+"""Delay before the first retry. A peer that passes a record on may not have its text yet."""
 MAX_RETRY_S = 3600.0
-"""Each pause is twice the last one, up to this. No message tells that a peer has got a text after all."""
+"""Limit of the backoff, which doubles each time. No message announces that a peer has got a text."""
 _GATHER_S = 0.1
-"""Records often come in a row. Their texts then share a request and a transaction."""
+"""Time to wait for more records, which often arrive in a row.
+
+Their texts then share a request and a transaction.
+"""
 MAX_DEFER_S = 30.0
-"""Texts wait until their records are in, since thousands of requests would delay these. The wait ends,
-because a peer could announce more records for ever."""
+"""Longest time for which texts wait for incoming records, which thousands of requests would delay.
+
+The wait is limited because a peer could announce more records for ever.
+"""
 _BACKGROUND_WAIT_S = 30.0
 _SHORT_WAIT_S, _MAX_RUNNING_DOWNLOADS = 5.0, 16
-"""Patience while fewer than so many downloads run: a slow one goes on beside the next ones."""
+"""Short wait for a download while fewer than so many run. A slow one continues beside the next ones."""
 _BATCH_SIZE = 32
-"""Downloads between two checks of the room."""
+"""Downloads between two checks of the free space."""
 _DOWNLOAD_SLOTS = 4
 _RESERVED_BYTES = 2 * 1024**3
-"""Bytes: the films of the user's large machine must not fill the small one."""
+"""Disk space to leave free, so that large files from the user's big machine do not fill a small one."""
 _MAX_PROBLEMS = 256
 _MAX_SKIPPED_RECORDS = 50_000
 _WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class SharedDownload:
-    """Download with several followers. It goes on without them if `keeps_running` is set."""
+    """Download that several callers follow. It continues without them if `keeps_running` is set."""
 
     def __init__(self, download: ContentDownload, task: asyncio.Task[bool]) -> None:
         self.download = download
@@ -106,18 +113,18 @@ class SharedDownload:
         return self.task.done()
 
     def result(self) -> bool:
-        """Return whether the content is here, after the download ended. Raises DomainError."""
+        """Tell whether the finished download completed the content. Raises DomainError."""
         return not self.task.cancelled() and self.task.result()
 
     async def wait_for_progress(self, count: int) -> None:
-        """Wait for progress since `download.changes` had that count, or for the end."""
+        """Wait until `download.changes` has moved on from `count`, or the download has ended."""
         if not self.is_done:
             await self.download.changes.wait_for_change(count)
 
 
 @dataclass(slots=True)
 class _FetchRound:
-    """Repeated tries of some rows at all peers, or else of all missing contents at one peer."""
+    """Repeated attempt to fetch either some rows from all peers, or all missing contents from one peer."""
 
     backoff: float
     rows: list[int]
@@ -127,7 +134,7 @@ class _FetchRound:
 
 
 class Fetcher:
-    """One download an item; requests for the same item share it.
+    """Fetcher of items' contents, on request and in the background. Requests for an item share a download.
 
     `caught_up` waits for the records that are expected. `reach_holder` connects to a machine that has a
     content.
@@ -150,26 +157,29 @@ class Fetcher:
         self._reach_holder = reach_holder
         self._wait_for_records = partial(caught_up, MAX_DEFER_S)
         self._downloads: dict[tuple[int, Cid], SharedDownload] = {}
-        """By row and id, since a row can pass to another record, and a record to another row."""
+        """Keyed by row and record id, since a row can pass to another record, and a record to another row."""
         self._skipped_records: set[Cid] = set()
-        """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
+        """Records that the background fetch skips, as they have no text or their author misdescribed it."""
         self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
         self.withheld = WithheldTexts(BACKGROUND_INTERVAL_S)
         self.fetch_from_mailbox: Callable[[StoredRecord], Awaitable[bool]] | None = None
-        """Fetches a content that no peer has, while this machine uses a mailbox."""
+        """Callback that fetches a content from a mailbox. It is set while this machine uses one."""
         self.fetch_via_friend: Callable[[Record], Awaitable[str | None]] | None = None
-        """Has a go-between fetch a public content. It gives None, or a problem that may be empty."""
+        """Callback that has a friend fetch a public content for this machine.
+
+        It returns None on success, or else a description of the problem, which may be empty.
+        """
         self.friend_problems = LRUCache[Cid, str](_MAX_PROBLEMS)
-        """The reasons why go-betweens did not bring the contents of these records."""
+        """The reason why a friend could not fetch a content, by the id of its record."""
 
     def _connections(self) -> Sequence[Connection]:
         return list(self._network.connections.values())
 
     @property
     def is_fetching_new(self) -> bool:
-        """Whether the background fetch is at contents that it has not tried before, or may soon be."""
+        """Whether the background fetch is trying some contents for the first time, or soon may be."""
         return self._has_new_work and bool(self._network.connections)
 
     def on_records_received(self, records: Sequence[Record]) -> None:
@@ -220,7 +230,9 @@ class Fetcher:
                     )
 
     async def fetch(self, stored: StoredRecord, timeout_s: float, *, dial: bool = True) -> bool:
-        """Fetch an item's content, and return whether it is here within `timeout_s`. A slower fetch goes on.
+        """Fetch an item's content, and tell whether it is complete within `timeout_s`.
+
+        A slower download continues in the background.
 
         Raises:
             DomainError: the content does not fit into the room for others' contents, or on the disk.
@@ -236,7 +248,7 @@ class Fetcher:
     async def follow_download(
         self, stored: StoredRecord, *, dial: bool = True
     ) -> AsyncIterator[SharedDownload | None]:
-        """Follow the download of an item's content; None if the content is here.
+        """Start or join the download of an item's content, and yield it. Yield None if it is complete.
 
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
         so. Without `dial` only connected peers are asked.
@@ -310,7 +322,7 @@ class Fetcher:
                 partial(self._allowed_sources, record=stored.record)
             )
         try:
-            # A connected author is the quicker way. Any other may be asleep for days.
+            # A connected author is quicker than the mailbox. An offline author may stay away for days.
             fetch_from_mailbox, is_connected = (
                 self.fetch_from_mailbox,
                 stored.record.author in self._network.connected_authors(),
@@ -336,14 +348,17 @@ class Fetcher:
         return False
 
     def _allowed_sources(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
-        """Name the only people to ask for a far content. For a shared item, anybody may be asked."""
+        """List the only people who may be asked for the content of a far note.
+
+        An empty result, as for a shared item, means that any peer may be asked.
+        """
         people = self._people.view.leads.get(record.author, ())
         if copy := copy_of(db, record.item_id):
             people += (copy.supplier,)
         return (*people, record.author) if people and not is_shared(db, record.item_id) else ()
 
     async def _compute_size_limits(self) -> dict[AuthorId, int]:
-        """Return the size up to which each author's contents are fetched unasked."""
+        """Return the size up to which each author's contents are fetched in the background."""
         view, size_limits = self._people.view, dict[AuthorId, int]()
         for has_room, farthest, size in (
             (await self._retention.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
@@ -355,10 +370,10 @@ class Fetcher:
         return size_limits | {view.me: PAYLOAD_BYTES}
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
-        """Update `size_limits`, and return the rows whose content has gone missing, or is now within them."""
+        """Update `size_limits`, and return the rows whose content is newly missing or newly within them."""
         store, me, new_limits = self._env.store, self._env.keys.author, await self._compute_size_limits()
         if store.files.damaged_cids and self._connections():
-            # Blocks of own items are let go only on request: perhaps no other device has them.
+            # Damaged blocks of own items are deleted only on request, since no other device may have them.
             await store.write(lambda db: mark_damaged_as_missing(db, store.files, except_author=me))
         rows = {
             store.changes.missing_content_rows.popleft()
@@ -393,7 +408,7 @@ class Fetcher:
 
         rows = [] if not peers else await read(missing_content_rows) if round_.peer else round_.rows
         if round_.peer or not round_.is_first:
-            # Most of these are still nowhere, and one request asks for many.
+            # Most of these contents are still unavailable, and one request can ask about many.
             candidate_rows, rows, round_.rows = rows, [], []
             for part in slice_into_batches(candidate_rows, MAX_IDS_PER_REQUEST):
                 contents = await read(partial(find_eligible, rows=part))
@@ -415,7 +430,11 @@ class Fetcher:
     async def _filter_obtainable(
         self, contents: Sequence[MissingContent], peers: list[Connection]
     ) -> list[MissingContent]:
-        """Pick the contents that are worth a download. A signer's refusal counts only there."""
+        """Return the contents that are worth a download, leaving out those that no peer offers.
+
+        A content whose signer is connected stays in, because the signer's refusal is counted only in a
+        download.
+        """
         devices, withheld = {peer.peer.device for peer in peers}, self.withheld.demoted_records
         doubtful = {
             content.cid
@@ -452,7 +471,7 @@ class Fetcher:
             yield
 
     async def fetch_small(self, contents: Sequence[SmallContent]) -> list[int]:
-        """Fetch a part of `batch_small_contents`, and return the rows whose content is here now."""
+        """Fetch one batch from `batch_small_contents`, and return the rows whose content is now complete."""
         neighbours = self._people.view.neighbours
         try:
             return await self._small_fetcher.fetch(
@@ -470,7 +489,7 @@ class Fetcher:
             await self._download_batch([stored])
 
     async def _has_room_for(self, stored: StoredRecord) -> bool:
-        """Tell whether a content may be fetched unasked, beside those that are in progress."""
+        """Tell whether there is room to prefetch a content, in addition to the downloads in progress."""
         if (size := _payload_size(stored.record)) <= BACKGROUND_BYTES:
             return True
         size += sum(shared_download.download.total_bytes for shared_download in self._downloads.values())
@@ -512,7 +531,7 @@ def _payload_size(record: Record) -> int:
 
 
 def _read_current_records(db: sqlite3.Connection, contents: Sequence[MissingContent]) -> list[StoredRecord]:
-    """Read records by row and id, without those that were retracted or replaced since they were listed."""
+    """Read the records of these contents, except those retracted or replaced since they were listed."""
     candidates = ((get_by_rowid(db, content.row), content.id) for content in contents)
     return [
         stored

@@ -34,28 +34,28 @@ from pknd.storage.store.rows import slice_into_batches
 
 _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
 MAX_CONTENT_DIVISOR = 10
-"""A trusted person's content may take a tenth of `max_disk`. So much is free while `has_room` holds."""
+"""One content of a trusted person may take a tenth of `max_disk`, which is free while `has_room` holds."""
 TURN_SECONDS, _TURN_BYTES_PER_SECOND = 5.0, 2 * 1024 * 1024
 _FILES_SHARE = 0.7
-"""Of the room, up to which a circle's files are fetched. The rest is for its records and texts."""
+"""Share of `max_disk` up to which a circle's files are fetched. The rest is for its records and texts."""
 _REPLAN_SECONDS = 600.0
 _MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.5, 30.0
 _PAUSE_FACTOR = 10
-"""A plan reads all files of all circles. The pause after it is so many times as long."""
+"""Planning reads all files of all circles, so the pause after it lasts this many times as long."""
 _TIME_SLICE_SECONDS = 2.0
-"""Least time for each kind of work before the next plan. Other members may have made copies by then."""
+"""Minimum time for each kind of work before the next plan. Other members may have made copies by then."""
 _FETCH_TIMEOUT_SECONDS = 600.0
 _BATCH_SIZE = 256
 _WAKE_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class RetrySchedule:
-    """The time of each record's next try; `clock` gives seconds."""
+    """Schedule of each record's next download attempt, with exponential backoff. `clock` returns seconds."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._next_tries: dict[Cid, tuple[float, float]] = {}
-        """The time at which each is due, and the pause before that."""
+        """The time of each record's next attempt, and the backoff before it."""
 
     def __len__(self) -> int:
         return len(self._next_tries)
@@ -79,7 +79,7 @@ class RetrySchedule:
         }
 
     def retry_now(self) -> None:
-        """Make all due soon, but keep their pauses: in a large circle peers connect all the time."""
+        """Make all records due soon, but keep their backoffs, as peers of a large circle connect often."""
         soon = self._clock() + _FIRST_RETRY_SECONDS
         self._next_tries = {
             record_id: (min(due_at, soon), backoff)
@@ -88,7 +88,7 @@ class RetrySchedule:
 
 
 class ContentMirror:
-    """Fetcher of all texts of the user's circles, and of their files in its turn.
+    """Service that copies all texts of the user's circles, and their files when it is this member's turn.
 
     A helper fetches all those files, and all that trusted people publish.
     """
@@ -149,7 +149,7 @@ class ContentMirror:
             self._retries.retry_now()
         self._settings, self._neighbours = self._config.config, WeakSet(neighbours)
         plan, trusted_ids = await self._make_plan(), await self._find_missing_of_trusted()
-        # The fetcher brings these, in larger steps.
+        # The fetcher downloads the short texts, in larger batches.
         short_texts = [text for text in plan.texts if text.is_head and text.size <= BACKGROUND_BYTES]
         texts = [text for text in plan.texts if not text.is_head or text.size > BACKGROUND_BYTES]
         self._without_room = {text.id: text.circle for text in texts if text.id in self._without_room}
@@ -253,7 +253,7 @@ class ContentMirror:
     async def _fetch_files(self, duties: Sequence[CopyDuty]) -> None:
         stored_files = []
         for (turns, file), _ in zip(duties, self._time_slice(), strict=False):
-            # Only the first in the order dial a holder. Hundreds would push out its neighbours.
+            # Only the members whose turn is first dial a holder. Hundreds would displace its neighbours.
             if file.is_stored or (
                 await self._retention.has_room(file.size, _FILES_SHARE)
                 and await self._fetch(file.id, dial=not turns)
@@ -271,7 +271,7 @@ class ContentMirror:
             return False
 
     async def _announce_copies(self, files: Sequence[CircleContent], *, is_stored: bool) -> None:
-        """Tell the members that files are here, or no longer."""
+        """Tell the circles' members that this machine has copies of these files, or no longer has them."""
 
         def write_statements(db: sqlite3.Connection) -> list[Record]:
             written: list[Record] = []

@@ -1,4 +1,4 @@
-"""The contents that this machine has to copy for others, and what it has to tell them of its copies."""
+"""Plan of the contents that this machine must copy for others, and of the copies that it must announce."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from pknd.storage.store.contents.circle_contents import CircleContent, missing_t
 
 STATEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
 STATEMENT_LIFETIME_MS = 3 * STATEMENT_RENEWAL_MS
-"""Of a statement about copies. After it a machine that was lost no longer counts."""
+"""Lifetime of a statement that a machine has copies. After it, a lost machine no longer counts."""
 
 
 class CopyDuty(NamedTuple):
-    """A file to fetch if it is missing, and to confirm, after so many turns."""
+    """File that this machine must fetch if it is missing, and then announce, after waiting some turns."""
 
     turns_to_wait: int
     content: CircleContent
@@ -27,7 +27,10 @@ class CopyDuty(NamedTuple):
 
 @dataclass(slots=True)
 class MirrorPlan:
-    """`texts` are missing, `lost_files` are files to disown."""
+    """Work that the mirror has to do.
+
+    `texts` are missing and must be fetched. `lost_files` were announced as copies, but are no longer stored.
+    """
 
     texts: list[CircleContent] = field(default_factory=list)
     files: list[CopyDuty] = field(default_factory=list)
@@ -37,6 +40,7 @@ class MirrorPlan:
 def plan_mirror(
     db: sqlite3.Connection, view: PeopleView, device: DeviceId, *, helper: bool, now: int
 ) -> MirrorPlan:
+    """Decide which of the circles' texts and files to fetch, and which copies to announce or withdraw."""
     if not view.circles:
         return MirrorPlan()
     me = view.me

@@ -1,4 +1,4 @@
-"""Blocks of a payload that are missing here, as far as its manifests are known."""
+"""Tracker of the blocks of a payload that are not stored yet, as far as its manifests are known."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from pknd.storage.store.contents.reading import first_missing_block
 from pknd.storage.store.errors import ReadBackFailed
 
 WINDOW_BLOCKS = 256
-"""Blocks that are looked for at a time: one `have` message."""
+"""Number of blocks that are requested at a time, which is one `have` message."""
 _MAX_RESCANS = 5
-"""A fetch ends when received blocks were gone again so many times: the disk does not keep them."""
+"""A download fails when received blocks have vanished this many times, as the disk does not keep them."""
 _RESCAN_DELAY_S = 0.125
-"""Pause before all blocks are looked for again. It doubles each time."""
+"""Delay before all blocks are checked again. It doubles each time."""
 
 
 class MissingBlocks:
@@ -42,7 +42,7 @@ class MissingBlocks:
     def __init__(self, env: Environment, item: FetchedItem, payload: Payload) -> None:
         self.window: dict[Cid, WantedBlock] = {}
         self.is_window_filled = False
-        """Whether `window` was filled."""
+        """Whether `window` has been filled at least once."""
         self._env = env
         self._item = item
         self._payload = payload
@@ -52,7 +52,7 @@ class MissingBlocks:
         self._needs_refill = True
         self._rescan_count = 0
         self._received_manifests: set[Cid] = set()
-        """Received manifests."""
+        """Ids of the manifests that this download has stored."""
 
     def start_walk(self) -> None:
         """Start from the root of the payload, the first time or again."""
@@ -62,22 +62,21 @@ class MissingBlocks:
 
     @property
     def is_empty(self) -> bool:
-        """Whether every block was found here."""
+        """Whether every block was found in the store."""
         return self._walk.wanted is None
 
     def __contains__(self, cid: Cid) -> bool:
         return cid in self._missing
 
     def prioritise_from(self, offset: int) -> bool:
-        """Put the blocks from this stored byte on first. Return whether the position changed."""
+        """Put the blocks from this offset of the stored bytes first. Tell whether the offset changed."""
         has_moved = offset != self._read_offset
         self._read_offset = offset
         self._needs_refill = self._needs_refill or has_moved
         return has_moved
 
     async def refill_window(self, get_received: Callable[[], Collection[Cid]]) -> bool:
-        """Fill the window with blocks that are neither here nor `get_received`. Return whether it may have
-        changed."""
+        """Fill the window with blocks that are neither stored nor received. Tell whether it may differ."""
         if not self._needs_refill:
             return False
         self._needs_refill = False
@@ -98,7 +97,7 @@ class MissingBlocks:
         return True
 
     def on_blocks_written(self, blocks: Sequence[ReceivedBlock]) -> None:
-        """Note blocks that are on disk now, and look below the manifests among them."""
+        """Mark blocks as stored, and descend into the manifests among them."""
         by_cid = {block.cid: block for block in blocks}
         for wanted in self._walk.ahead(WINDOW_BLOCKS, begin=self._read_offset):
             received = by_cid.get(wanted.cid)
@@ -115,7 +114,9 @@ class MissingBlocks:
         self._needs_refill = True
 
     async def try_mark_complete(self) -> bool:
-        """Mark the payload complete if all blocks are here; otherwise look again after a growing pause.
+        """Mark the payload complete if all blocks are stored, and tell whether they are.
+
+        Otherwise restart the walk after a growing delay.
 
         Retention may have removed a block meanwhile, or the disk may have damaged one.
 

@@ -1,4 +1,4 @@
-"""Own files that are back: written anew, or copied from a backup, with the bytes that they had."""
+"""Reuse of the user's own files that were rewritten, or restored from a backup, with the same bytes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from pknd.storage.store.store import Store
 
 @value_class
 class _TouchedFile:
-    """An own file of the size that it had, with another time; `blocks` (position, CID) are read from it."""
+    """One of the user's own files that has its old size, but a new modification time.
+
+    `blocks` lists the position and CID of each block that is read from it.
+    """
 
     row: int
     path: Path
@@ -32,8 +35,10 @@ class _TouchedFile:
 
 
 async def readopt_own_files(store: Store, record_rows: Sequence[int]) -> None:
-    """Read the contents of records from their own files again where the bytes of these are what they were.
-    Whole files are read, up to the first difference."""
+    """Use the user's own files again as the contents of records, if their bytes are unchanged.
+
+    Each file is read in full, or up to the first difference.
+    """
     for file in await store.read(lambda db: _find_touched_files(db, record_rows)):
         if await asyncio.to_thread(_has_same_bytes, file):
             await store.write(partial(_update_mtime, file=file))

@@ -1,4 +1,4 @@
-"""Reading blocks of a content for somebody who takes one after the other."""
+"""Read-ahead for a caller that reads the blocks of a content in order."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pknd.storage.store.store import Store
 
 
 class ReadAhead:
-    """Reads in threads, the next block while this one is taken."""
+    """Block reader that loads the next block in a thread while the caller uses the current one."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -20,20 +20,20 @@ class ReadAhead:
         self._prefetch_task: asyncio.Future[bytes | None] | None = None
 
     def prefetch(self, cid: Cid) -> None:
-        """That block will be wanted next."""
+        """Start reading the block that will be needed next."""
         self._prefetched_cid = cid
         self._prefetch_task = asyncio.ensure_future(self._read(cid))
         self._prefetch_task.add_done_callback(_ignore_exception)
 
     async def read_block(self, cid: Cid) -> bytes | None:
-        """None: it is not here. Raises OriginalChanged."""
+        """Return a block, or None if it is not stored. Raises OriginalChanged."""
         task, prefetched_cid = self._prefetch_task, self._prefetched_cid
         self._prefetch_task = self._prefetched_cid = None
         if task is not None and prefetched_cid == cid:
             with contextlib.suppress(OriginalChanged):
                 if (block := await task) is not None:
                     return block
-        # What was not here when it was looked for ahead may have come since.
+        # A block that was missing when it was prefetched may have arrived since.
         return await self._read(cid)
 
     def close(self) -> None:

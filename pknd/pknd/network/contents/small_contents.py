@@ -1,4 +1,7 @@
-"""Contents of one small block, many in one request and one transaction (SPEC, Transport, Small blocks)."""
+"""Batch download of contents that are one small block each (SPEC, Transport, Small blocks).
+
+Many of them share one request and one transaction.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _REPLY_TIMEOUT_S = 5.0
 
 
 class SmallContent(NamedTuple):
-    """The one block of a record's payload, and the bytes that it must have."""
+    """The only block of a record's payload, and the size that it must have."""
 
     record: Record
     cid: Cid
@@ -30,7 +33,7 @@ class SmallContent(NamedTuple):
 
 
 def batch_small_contents(records: Iterable[Record]) -> Iterator[list[SmallContent]]:
-    """Divide the small contents of some records into parts that fit into one reply."""
+    """Yield the small contents of some records, in batches that each fit into one reply."""
     batch: list[SmallContent] = []
     total = 0
     for record in records:
@@ -50,9 +53,9 @@ def batch_small_contents(records: Iterable[Record]) -> Iterator[list[SmallConten
 
 
 async def find_unavailable_blocks(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
-    """Pick those of up to `MAX_IDS_PER_REQUEST` blocks that no peer offers.
+    """Return those of up to `MAX_IDS_PER_REQUEST` blocks that no peer offers.
 
-    A silent peer is taken off the list.
+    A peer that does not answer is removed from `peers`.
     """
     have = m.Have(tuple(cids))
 
@@ -68,16 +71,15 @@ async def find_unavailable_blocks(peers: list[Connection], cids: Set[Cid]) -> se
 
 
 class SmallContentFetcher:
-    """The quick way for what peers give at once. A `ContentDownload` finds out why the rest does not come."""
+    """Fast path for small contents that peers can send at once. A `ContentDownload` handles the rest."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
         self._unsupported_peers: WeakSet[Connection] = WeakSet()
-        """Connections that do not know the request, or did not answer it in time."""
+        """Connections that do not support the request, or did not answer it in time."""
 
     async def fetch(self, contents: Sequence[SmallContent], connections: Sequence[Connection]) -> list[int]:
-        """Fetch a part of `batch_small_contents`, and return the rows of the records whose content is here
-        now.
+        """Fetch one batch from `batch_small_contents`, and return the rows whose content is now complete.
 
         Raises:
             DiskFull.
@@ -86,7 +88,8 @@ class SmallContentFetcher:
         for connection in connections:
             cids = {content.cid for content in contents if content.record.author == connection.peer.author}
             blocks |= await self._request_blocks(connection, cids - blocks.keys())
-        # What a connected author left out mostly comes over HTTP, and must not wait for every other peer.
+        # Blocks that a connected author left out mostly arrive over HTTP, and must not wait for all other
+        # peers.
         connected = {connection.peer.author for connection in connections}
         offline_author_cids = {content.cid for content in contents if content.record.author not in connected}
         for connection in connections:

@@ -14,8 +14,10 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.rows import select_in
 
 STRIKE_LIMIT = 3
-"""Answers "I do not have the text" from the signing device until its summary counts less. A single answer may
-be an accident, such as a file that is being replaced."""
+"""Number of times that the signing device must deny having a text before its summary counts less.
+
+A single denial may be an accident, such as a file that is being replaced.
+"""
 MAX_TRACKED_RECORDS = 10_000
 _STALE_S = 3600.0
 """Age at which an entry may make room for a new one. Without it, more texts than fit would push each other
@@ -24,13 +26,15 @@ out before any of them was counted often enough."""
 
 @value_class
 class _Strikes:
+    """Count of the times that a record's signer could not supply its text, with the time of the last."""
+
     row: int
     count: int
     updated_at: float
 
 
 class WithheldTexts:
-    """Records whose text could not be had. Times are seconds of a monotonic clock.
+    """Tracker of the records whose text could not be fetched. Times are seconds of a monotonic clock.
 
     Answers about one record within `spacing_s` count as one.
     """
@@ -44,18 +48,18 @@ class WithheldTexts:
         read it. The store reuses rows, so compare the id too."""
 
     def record_absence(self, record: Cid, row: int, now: float) -> None:
-        """Note that the device that signed a record does not have its text."""
+        """Count an answer from a record's signing device that it does not have the text."""
         strikes = self._strikes.get(record)
         if strikes is not None and now < strikes.updated_at + self._spacing_s:
             return
         self._set_strikes(record, _Strikes(row, 1 if strikes is None else strikes.count + 1, now))
 
     def record_contradiction(self, record: Cid, row: int, now: float) -> None:
-        """Note that a record's content is not what the record says. Its signature proves that."""
+        """Demote a record at once, because its content is not what it says. Its signature proves that."""
         self._set_strikes(record, _Strikes(row, STRIKE_LIMIT, now))
 
     def forget(self, records: Collection[Cid]) -> None:
-        """Forget records whose texts are here now, or that are gone."""
+        """Forget records whose texts are now stored, or that were deleted."""
         forgotten = {record for record in records if self._strikes.pop(record, None) is not None}
         if forgotten and not forgotten.isdisjoint(self.demoted_records.values()):
             self.demoted_records = {
@@ -82,7 +86,7 @@ class WithheldTexts:
 
 
 def find_resolved_records(db: sqlite3.Connection, records: Mapping[int, Cid]) -> set[Cid]:
-    """Return those of the records that are gone, or whose text is here."""
+    """Return the ids of those records that were deleted, or whose text is now stored."""
     missing = select_in(
         db,
         "SELECT record.id FROM record JOIN payload ON payload.record = record.rowid"

@@ -1,1 +1,1 @@
-"""Whether the user's writing has reached another person: receipts from peers, and reports for the faces."""
+"""Delivery status of the user's records: receipts from peers, and reports for the API and web interface."""

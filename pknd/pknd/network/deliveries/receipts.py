@@ -33,19 +33,21 @@ _GATHER_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
 _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 0.5, 600.0
 _PAUSE_SECONDS_PER_RECORD = 0.002
-"""Pause after a round, so that the questions do not slow down an import of thousands."""
+"""Pause after a round for each record in it, so that the requests do not slow down a large import."""
 _REPLY_SECONDS = 10.0
 _STALLED_MS = 15_000
-"""A reader who wants a text fetches it far sooner."""
+"""Time without progress after which a reader counts as stalled. One who wants a text fetches it sooner."""
 _ON_OWN_DEVICES_ONLY = {
     (DeliveryStage.LOCAL, m.Receipt.HELD),
     (DeliveryStage.LOCAL, m.Receipt.WAITING),
     (DeliveryStage.UNKNOWN, m.Receipt.WAITING),
 }
-"""Stages and receipts of an own device which show that only the user's devices have a record."""
+"""Pairs of a stage and an own device's receipt which show that only the user's devices have a record."""
 
 
 class Receipts:
+    """Service that asks connected peers to confirm the user's records, and answers their requests."""
+
     def __init__(
         self, env: Environment, people: CurrentView, may_see: Callable[[Connection, bytes], bool]
     ) -> None:
@@ -56,7 +58,7 @@ class Receipts:
         """The number of records that each peer was last asked for, and since when it has been that many."""
 
     def find_stalled_readers(self) -> dict[AuthorId, int]:
-        """Name the connected people who have long confirmed nothing that waits, and since when."""
+        """Return the connected people who have long confirmed no pending record, each with its start."""
         return {
             connection.peer.author: since
             for connection, (count, since) in self._unconfirmed.items()
@@ -77,19 +79,19 @@ class Receipts:
             await tasks.stop()
 
     def retry_now(self, only_connection: Connection | None = None) -> None:
-        """Ask again soon, as when a peer fetches a content."""
+        """Ask one peer or all peers again soon, for example when a peer fetches a content."""
         for connection, wakeup in self._wakeups.items():
             if only_connection in (None, connection):
                 wakeup.set()
 
     async def ask_all(self, seconds: float) -> None:
-        """Ask now, and wait so long at most."""
+        """Ask all connected peers for receipts now, and wait at most `seconds`."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await asyncio.gather(*map(self._collect_receipts, self._wakeups))
 
     async def answer(self, connection: Connection, request: m.Arrived) -> m.Holds:
-        """Tell an author which of their records are here."""
+        """Tell an author which of their records this machine has stored."""
         author = connection.peer.author
 
         def receipt_for(holding: ReceiptState | None) -> m.Receipt:
@@ -120,7 +122,7 @@ class Receipts:
             backoff = _FIRST_RETRY_SECONDS if is_woken else min(2 * backoff, _MAX_RETRY_SECONDS)
 
     async def _collect_receipts(self, connection: Connection) -> int:
-        """Ask for the receipts that a peer could give, and return their number."""
+        """Ask a peer for the receipts that it could give, and return the number of records asked about."""
         view, peer = self._people.view, connection.peer.author
 
         def list_pending(db: sqlite3.Connection) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
@@ -168,8 +170,11 @@ class Receipts:
         return reply.held if isinstance(reply, m.Holds) else await self._probe_holdings(connection, pending)
 
     async def _probe_holdings(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
-        """Find out what a release before 0.5 holds: it names its blocks, and gives its records back."""
-        # Such a device of the user can tell no more than that it has a copy.
+        """Derive receipts by asking which blocks a peer has, and fetching the records back from it.
+
+        This is for public records, and for releases before 0.5, which give no receipts.
+        """
+        # In this way a device of the user can show only that it has a copy.
         is_own_device = connection.peer.author == self._people.view.me
         candidates = [
             record for record in pending if not is_own_device or record.stage == DeliveryStage.LOCAL

@@ -60,7 +60,7 @@ _DELIVERY_TOPICS = (Topic.UNDELIVERED, Topic.RECEIPTS, Topic.STATES)
 
 
 class PageStages(NamedTuple):
-    """The stages of a page's text, of the files in it, and of its comments by their ids."""
+    """Delivery stages of a page's text, of the files in it, and of its comments by their ids."""
 
     text: str | None
     files: str | None
@@ -72,7 +72,7 @@ _DELIVERED = PageStages(None, None, {})
 
 
 class MailboxAccess(Protocol):
-    """The mailboxes of this machine."""
+    """The part of this machine's mailboxes that delivery reports need."""
 
     async def flush(self, circle: str | None = None) -> None: ...
     def list_problems(self) -> list[str]: ...
@@ -80,6 +80,8 @@ class MailboxAccess(Protocol):
 
 
 class Deliveries:
+    """Service that reports which of the user's records have not reached another person yet."""
+
     def __init__(
         self,
         store: Store,
@@ -95,7 +97,7 @@ class Deliveries:
         self._team_stage: DeliveryStage | None = None
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
-        """Count what waits. This reads the store only after a change."""
+        """Count the undelivered records by audience and stage. This reads the store only after a change."""
         if (
             stamp := self._store.changes.count(*_DELIVERY_TOPICS)
         ) != self._counts_stamp and not self._store.is_damaged:
@@ -104,7 +106,10 @@ class Deliveries:
         return tuple(filter(_count_records, groups))
 
     async def alerts(self) -> list[Alert]:
-        """Name friends who fetch no notes. Missing receipts alone decide, so this shows nobody's trust."""
+        """Warn about connected friends who do not fetch the user's notes.
+
+        Only missing receipts decide, so the alert does not reveal whom they trust.
+        """
         stalled, view = self._stalled_friends(), self._people.view
         if not stalled or not any(
             group.audience == TRUSTED and group.pages for group in await self.undelivered()
@@ -123,15 +128,15 @@ class Deliveries:
         }
 
     async def flush_and_count(self) -> UndeliveredList:
-        """Count what waits, after a moment for the mailboxes."""
+        """Give the mailboxes a moment to post records, then count the undelivered ones."""
         if any(not group.online and group.stage != MAILBOX for group in await self.undelivered()):
             await self._flush_mailboxes(None)
         return UndeliveredList(await self.undelivered())
 
     async def stage_in_teams(self) -> str | None:
-        """Return the stage of the user's work for teams, SAFE, FAILING, or None if that is not known.
+        """Return the delivery stage of the user's records for teams, SAFE, FAILING, or None if unknown.
 
-        Each view asks, so this counts nothing.
+        Every web view calls this, so it does not count records.
         """
         if self._store.is_damaged:
             return None
@@ -162,14 +167,14 @@ class Deliveries:
         return any(view.circles[team].former for team in offline_teams) and await self._store.read(work)
 
     async def confirm_and_count(self) -> tuple[Undelivered, ...]:
-        """Count what waits, after asking the connected readers if one request can do that."""
+        """Ask connected readers for receipts if one request suffices, then count the undelivered records."""
         sizes = (_count_records(group) for group in await self.undelivered() if group.online)
         if 0 < sum(sizes) <= MAX_IDS_PER_REQUEST:
             await self._receipts.ask_all(_RECEIPT_WAIT_SECONDS)
         return await self.undelivered()
 
     async def drain_before_shutdown(self) -> tuple[Undelivered, ...]:
-        """Count what waits, after a moment for the texts that are on their way."""
+        """Wait a moment for the texts in transit, then count the undelivered records."""
 
         async def is_sent() -> bool:
             return not any(
@@ -177,7 +182,7 @@ class Deliveries:
                 for group in await self.confirm_and_count()
             )
 
-        # A damaged store must not keep the daemon from ending. Every command tells of it.
+        # A damaged store must not keep the daemon from stopping. Every command reports the damage anyway.
         with suppress(DomainError):
             await self._mailboxes.flush()
             await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
@@ -185,7 +190,7 @@ class Deliveries:
         return ()
 
     async def last_heard(self) -> tuple[LastHeard, ...]:
-        """Name the colleague who was heard last, for each team in which nobody else is online."""
+        """Return the most recently seen colleague of each team in which no colleague is online."""
         view, online = self._people.view, self._network.connected_authors()
         offline_teams = {
             team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
@@ -200,7 +205,10 @@ class Deliveries:
         )
 
     async def status_of_record(self, record: str) -> Undelivered | None:
-        """Say where a new record is. With no reader connected, the mailbox first gets a moment."""
+        """Report how far a new record has been delivered, or None if there is nothing to report.
+
+        If no reader is connected, the mailbox first gets a moment to post it.
+        """
         read_stages, stamp = (
             partial(delivery_stages, ids=[parse_cid(record)]),
             self._store.changes.count(Topic.RECEIPTS),
@@ -237,6 +245,7 @@ class Deliveries:
                 await self._mailboxes.flush(circle)
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
+        """Return the delivery stages of a page's text, its files and the user's comments on it."""
         # An edited comment keeps the id of its first wording.
         own_comments = {
             comment.edited or comment.time: comment.id for comment in item.comments if comment.own
@@ -279,7 +288,7 @@ class Deliveries:
         return await self._store.read(work)
 
     def _has_readers(self, audience: str) -> bool:
-        """Tell whether anybody waits. A team of one counts, since its invitations may be out."""
+        """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
     def _describe_tally(self, tally: UndeliveredCounts) -> Undelivered:

@@ -19,7 +19,7 @@ _REDIAL_SECONDS = 5.0
 async def caught_up_with_devices(
     env: Environment, channel: Network, dialer: Dialer, sync: Sync, exchange: StateExchange, seconds: float
 ) -> None:
-    """Wait for the records of all connected peers, and of the own devices that can be reached."""
+    """Wait for the records of all connected peers, and of the user's reachable devices."""
     store, me, connections = env.store, env.keys.author, channel.connections
 
     def have_own_state() -> bool:
@@ -36,7 +36,7 @@ async def caught_up_with_devices(
                 device for device, connection in connections.items() if connection.peer.author == me
             }
             while True:
-                # The own state has the keys of private items.
+                # The state that the user's devices share has the keys of private items.
                 await store.changes.wait_until(have_own_state, Topic.SYNC, seconds=seconds)
                 await sync.on_people_changed()
                 await sync.wait_until_caught_up(seconds, compared=True)

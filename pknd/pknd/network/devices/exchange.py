@@ -1,4 +1,7 @@
-"""Exchange of the own state with the user's other devices: all of it at a meeting, then each change."""
+"""Synchronisation of the "own state", the settings and keys that all devices of the user share.
+
+A device sends the whole state when a connection begins, and then each change.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +34,16 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import mark_state_restored
 
 MAX_STATE_BYTES = 64 * 1024 * 1024
-"""Of one batch: the state of a person who knows some 50,000 people."""
+"""Largest size of one batch. It fits the state of a person who knows some 50,000 people."""
 _MIN_RECORD_BYTES = 128
-"""Two keys and a signature. A batch of tiny blocks would take many times its size in memory."""
+"""The size of two keys and a signature. A batch of tiny blocks would take many times its size in memory."""
 
 
 @dataclass(slots=True)
 class _OwnDevice:
-    """A connected device of the user.
+    """The progress of the exchange with another connected device of the user.
 
-    `known_blocks`: blocks that it has; `batch`: those of an unfinished batch.
+    `known_blocks` are the blocks that the device has. `batch` collects the blocks of an unfinished batch.
     """
 
     known_blocks: set[bytes] = field(default_factory=set)
@@ -51,7 +54,10 @@ class _OwnDevice:
 
 
 class StateExchange:
-    """Keeper of one state on all devices. `on_changed` is told the topics in which something is new."""
+    """Service that keeps the own state the same on all devices of the user.
+
+    `on_changed` is called with the topics that have changed.
+    """
 
     def __init__(
         self, env: Environment, config: ConfigFile, on_changed: Callable[[set[str]], Awaitable[None]]
@@ -63,17 +69,17 @@ class StateExchange:
         self._pending_topics: set[str] = set()
         self._wakeup = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
         self._lock = asyncio.Lock()
-        """Held from a look at the settings file to the end of the transaction that uses it."""
+        """Locked from reading the settings file until the end of the transaction that uses it."""
 
     async def run(self) -> None:
-        """Sign changes when they happen, so that each has its time, and act on those of other devices."""
+        """Sign local changes at once, so that each has its true time, and apply other devices' changes."""
         while True:
             if await self._env.store.read(has_met_other_device):
                 await self._process_changes()
             await self._wakeup.wait()
 
     def has_state_of(self, connection: Connection) -> bool:
-        """Tell whether the first batch of a connected own device is stored."""
+        """Tell whether the first batch from another connected device of the user is stored."""
         return connection in self._own_devices and self._own_devices[connection].has_sent_state
 
     async def begin_sharing(self) -> None:
@@ -85,7 +91,7 @@ class StateExchange:
 
     @contextlib.asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
-        """Tell a peer what it lacks while the block runs, if it is a device of the user."""
+        """Send the missing state to a peer while the `async with` block runs, if it is the user's device."""
         if connection.peer.author != self._env.keys.author:
             yield
             return
@@ -111,7 +117,8 @@ class StateExchange:
 
         with contextlib.suppress(ConnectionClosed):
             while True:
-                # The daemon must hear of what was signed, such as a new key, also if the connection ends.
+                # The daemon must be notified of signed changes, such as a new key, even if the connection
+                # ends.
                 blocks = await asyncio.shield(sign_state())
                 new_blocks, own_device.known_blocks = (
                     [block for block in blocks if block not in own_device.known_blocks],
@@ -122,7 +129,9 @@ class StateExchange:
                 await own_device.wakeup.wait()
 
     async def receive(self, connection: Connection, message: m.Own) -> None:
-        """Take a batch once it is whole: a new key must not be here before the loss of trust that caused it.
+        """Collect the messages of a batch, and store the batch once it is complete.
+
+        A new key must not be stored before the loss of trust that caused it.
 
         Raises:
             ChannelError: the batch is too large, has an invalid record, or could not be stored.
@@ -144,7 +153,7 @@ class StateExchange:
             _decode_and_verify, (block for block in blocks if block not in stored_blocks)
         )
         try:
-            # The daemon must hear of what was stored, also if the connection ends meanwhile.
+            # The daemon must be notified of stored changes, even if the connection ends meanwhile.
             await asyncio.shield(self._store_batch(connection, records))
         except DomainError as error:
             # Later batches build on this one. The next connection brings all again.

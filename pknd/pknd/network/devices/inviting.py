@@ -1,4 +1,4 @@
-"""The side of the machine that invites another one: the invitation, and the `device` record for the guest."""
+"""The inviting side of adding a device: the invitation, and the `device` record for the new machine."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ from pknd.storage.store.social.people import device_block, devices_of
 
 DEFAULT_MINUTES = 60
 MAX_MINUTES = 7 * 24 * 60
-"""The holder of such an invitation becomes the user, so it must not lie around."""
+"""Longest life of a device invitation. Its holder can become the user, so it must not lie around."""
 MAX_DEVICES = MAX_READERS - 1
 
 
 class DeviceInvitations:
-    """Invitations for machines of the user, and their admission.
+    """Service that invites and admits further machines of the user.
 
-    `on_admitted` gets each new `device` record.
+    `on_admitted` is called with each new `device` record.
     """
 
     def __init__(
@@ -51,10 +51,10 @@ class DeviceInvitations:
         self._exchange = exchange
         self._on_admitted = on_admitted
         self._author_keys: dict[int, Ed25519Key] = {}
-        """The author key by the number of an open invitation. Typed words never reach the disk."""
+        """The author key for each open invitation's number. Typed recovery words never reach the disk."""
 
     async def invite_device(self, request: InviteDeviceRequest) -> Invitation:
-        """Make an invitation for a further machine.
+        """Create an invitation for another machine of the user.
 
         Raises:
             DomainError: the recovery words are needed or wrong, or a limit is exceeded.
@@ -83,6 +83,7 @@ class DeviceInvitations:
         return invitation
 
     async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
+        """Admit a new device, and return the encoded `device` and profile records for the reply."""
         try:
             consent = Consent.decode(guest.data)
             # A guest who comes again gets the same record: one invitation admits one device.
@@ -121,7 +122,7 @@ class DeviceInvitations:
         try:
             return self._author_keys.get(guest.invitation_number) or await self._load_author_key(None)
         except DomainError:
-            # The daemon was restarted, and the words are gone.
+            # The daemon was restarted, and no longer has the recovery words.
             raise InvitationUnusable(JoinState.UNKNOWN) from None
 
     async def _load_author_key(self, recovery_words: str | None) -> Ed25519Key:

@@ -1,4 +1,4 @@
-"""The side of the new machine: it gets its `device` record from the inviter, before its daemon starts."""
+"""The new machine's side of adding a device: getting its `device` record before its daemon starts."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ _REFUSAL_MESSAGES = {
 
 
 def read_device_invitation(text: str, *, now: int) -> Invitation:
-    """Read the invitation for a further machine.
+    """Parse and check an invitation to become another device of the inviter.
 
     Raises:
         DomainError: it is none, is for another person, or has expired.
@@ -78,9 +78,10 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
 
 @value_class
 class DeviceJoin:
-    """One try to make a home a device of the inviter; `now` in ms since 1970.
+    """One attempt to make a home a device of the inviter. `now` is in ms since 1970.
 
-    The home is new, or the inviter's already, such as a copy. That one keeps all it has, under a new key.
+    The home is new, or already belongs to the inviter, as a copy does. An existing home keeps all its data,
+    under a new device key.
     """
 
     home: Home
@@ -134,7 +135,8 @@ class DeviceJoin:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)
             else:
-                # The inviter gives the state, and adds it to this home's. One from friends would replace it.
+                # The inviter sends the own state, which is added to this home's. A state from friends would
+                # replace it.
                 mark_state_restored(db, now=self.now, by_words=is_recovering(home.keys))
 
         store = Store.open(home.folder, now=lambda: self.now)
@@ -185,7 +187,7 @@ class DeviceJoin:
             ) from None
 
     def _create_guest_network(self, seed: bytes) -> Network:
-        """Make a network under keys for this purpose alone: a device belongs to its first author for good."""
+        """Create a network with temporary keys, since a device belongs to its first author for good."""
         author_key, device_key = (
             Ed25519Key.from_seed(blake2b(key=seed, person=person, digest_size=SEED_BYTES).digest())
             for person in (b"pkn guest author", b"pkn guest device")
@@ -204,7 +206,7 @@ class DeviceJoin:
 
 
 class _GuestHandlers:
-    """Handlers of a machine that has nothing yet, and only makes one request."""
+    """Connection handlers that do nothing, for a machine that has no data and makes only one request."""
 
     def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
         return None

@@ -1,4 +1,4 @@
-"""The own state in the store: changes here become `setting` records, and received ones take effect."""
+"""The state that the user's devices share: signing local changes, and applying received ones."""
 
 from __future__ import annotations
 
@@ -30,23 +30,26 @@ from pknd.storage.store.social.teams import (
 )
 
 _SAFE_CONFIG = {"default_audience": b"private", "give_leads": b"false"}
-"""Values in place of a thief's. Other settings go back to their defaults."""
+"""Safe values that replace those from a stolen device. Other settings go back to their defaults."""
 _UNKNOWN_TIME = 0
 
 
 @value_class
 class OwnState:
-    """The own state within one transaction. `config` has the person's settings as the file has them now."""
+    """Access to the state that the user's devices share, within one transaction.
+
+    `config` has the person's settings as they now stand in the settings file.
+    """
 
     db: sqlite3.Connection
     env: Environment
     config: Mapping[str, str | None]
 
     def sign_changes(self, *, is_source: bool = False) -> set[str]:
-        """Sign all that was changed on this machine, and return the topics.
+        """Sign a `setting` record for each local change, and return the changed topics.
 
         A home that has never shared its state may be an old backup, so its values yield to all others.
-        `is_source` says that it is none: the user invites a device from it.
+        `is_source` says that the home is no backup, since the user invites a device from it.
         """
         db, keys = self.db, self.env.keys
         if removed_at(db, keys.author, keys.device) is not None:
@@ -77,7 +80,7 @@ class OwnState:
         return topics
 
     def apply_records(self, records: Sequence[Record]) -> set[str]:
-        """Take the verified records of another device, and return the topics that have changed."""
+        """Apply the verified records of another device, and return the topics that have changed."""
         db, topics = self.db, set()
         for record in sorted(records, key=lambda record: record.kind != "device"):
             if record.is_standing and ingest(db, record, now=self.env.now()).status is IngestStatus.ADDED:
@@ -87,16 +90,16 @@ class OwnState:
         written_keys = self._write_settings(new_settings)
         values = self._read_values()
         for setting in new_settings:
-            # A name that had to change because it was taken here counts as a change, and goes back.
+            # A name that had to change because it was in use here counts as a local change, and is sent back.
             is_exact = _can_unset(setting) and setting.key in written_keys
             seen = setting.value if is_exact else values.get(setting.key, UNSET)
             save_setting(db, StoredSetting(setting, seen, self.env.now()))
         return topics | {setting.topic for setting in new_settings}
 
     def blocks(self) -> list[bytes]:
-        """Collect the settings, the records that say whose they are, and the removals of devices.
+        """Collect the encoded records to send: settings, `device` records and removals of devices.
 
-        A device that had a new key before a removal would give it on to the thief.
+        A device that got a new key before it learned of a removal would pass the key on to the thief.
         """
         db, me = self.db, self.env.keys.author
         own_rows = db.execute(
@@ -109,7 +112,7 @@ class OwnState:
         return [*(block for (block,) in own_rows), *notices, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:
-        """Find the settings that have another value elsewhere; None is the default."""
+        """Find the settings whose shared value differs from the file's. None stands for the default."""
         local_settings = stored_settings(self.db)
         values = {
             name: stored.setting.value
@@ -136,7 +139,7 @@ class OwnState:
         return {setting.topic}
 
     def _replace_void_settings(self) -> set[str]:
-        """Sign what is left of the settings that a removal has made void."""
+        """Sign replacements for the settings that a device's removal has made void."""
         void_settings = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
         values, topics = self._read_values() if void_settings else {}, set()
         for setting, _, received in void_settings:
@@ -168,7 +171,7 @@ class OwnState:
         return list(newer.values())
 
     def _write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
-        """Write settings into the tables, and return the keys of those that could be read."""
+        """Write settings into the tables, and return the keys of those that changed without an error."""
         values, written_keys = self._read_values(), set()
         for topic_name, topic in TOPICS.items():
             changed = [

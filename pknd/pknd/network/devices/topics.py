@@ -1,4 +1,4 @@
-"""The topics of the own state: how each is read from this machine's tables, and written into them."""
+"""The kinds of state that the user's devices share, each with functions to read and write its tables."""
 
 from __future__ import annotations
 
@@ -61,16 +61,17 @@ _MAX_TIME_MS = 2**48
 _MAX_TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
 _FIRST_FEED_CHECK_MS = 600_000
-"""The device that added a feed has this long to bring its entries."""
+"""Delay before the first check of a feed. The device that added it has this long to send its entries."""
 _MIN_FEED_INTERVAL_MS = 300_000
 
 
 @value_class
 class Topic:
-    """`read` gives the values by name. `write` takes one, and raises ValueError or DomainError if it is bad.
+    """One kind of shared state, with the functions that read and write it.
 
-    `can_unset`: a name that `read` no longer gives was removed by the user. `in_place`: a new value must not
-    unset the old one first.
+    `read` returns the values by name. `write` stores one value, and raises ValueError or DomainError if it is
+    invalid. With `can_unset`, a name that `read` no longer returns was removed by the user. With `in_place`,
+    the old value must not be unset before a new one is written.
     """
 
     read: Callable[[sqlite3.Connection, Keys], Mapping[str, bytes]]
@@ -96,7 +97,7 @@ def _read_trust(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def trust_since(value: bytes) -> int:
-    """Return the time at which the user formed an opinion."""
+    """Return the time at which the user formed the opinion in an encoded trust value."""
     return _decode_fields(value).integer("since", 0, _MAX_TIME_MS)
 
 
@@ -265,7 +266,7 @@ def _encode_watch(watch: SavedWatch) -> bytes:
 
 
 def _watch_digest(watch: SavedWatch) -> str:
-    """Name a question by a digest, since the name outlives the question."""
+    """Name a saved search by its digest, since the shared name outlives the search."""
     return blake2b(_encode_watch(watch), digest_size=16).hexdigest()
 
 
@@ -304,7 +305,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
 
 
 def _save_with_unique_name(db: sqlite3.Connection, watch: SavedWatch) -> None:
-    """Save a question. Of two different ones with one name, the later one gets a number."""
+    """Store a saved search. If two different searches have one name, add a number to the later one's."""
     existing = find_watch(db, watch.name)
     if existing is None:
         save_watch(db, watch)
@@ -406,4 +407,7 @@ TOPICS: Mapping[str, Topic] = {
     "device": Topic(_read_device_names, _write_device_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }
-"""In the order of writing: a petname needs its person. The topic `config` is in a file, not in tables."""
+"""All topics in the order of writing, since a petname needs its person.
+
+The topic `config` is in a file, not in tables.
+"""

@@ -1,4 +1,4 @@
-"""Invitations of others, for the control API: accept, list and give up."""
+"""The control API's commands for other people's invitations: accept, list and give up."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.teams import known_circle
 
 MAX_PENDING_JOINS = 32
-"""Invitations that are tried or ended. Each is dialled again and again."""
+"""Most accepted invitations that are still tried or have failed. Each is dialled again and again."""
 FIRST_TRY_WAIT_SECONDS = 15.0
-"""The user waits for the first try for so long."""
+"""How long the user waits for the first try to reach the inviter."""
 _MAILBOX_WAIT_SECONDS = 3.0
-"""The same with a mailbox, whose team is seldom reachable."""
+"""The wait for the first try when joining through a mailbox, whose team is seldom reachable."""
 BUSY_INVITER_WAIT_SECONDS = 40.0
-"""And so much longer for an inviter who is there, and busy with other guests."""
+"""The further wait for an inviter who is reachable, but busy with other guests."""
 _FLAW_MESSAGES = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
@@ -52,7 +52,7 @@ _FLAW_MESSAGES = {
 
 
 class JoinService:
-    """Invitations of others that the user accepts."""
+    """Service that accepts, lists and gives up other people's invitations."""
 
     def __init__(self, env: Environment, people: People, joiner: Joiner) -> None:
         self._env = env
@@ -62,10 +62,10 @@ class JoinService:
     async def join(
         self, request: shapes.JoinRequest, *, via_mailbox: bool = False, is_offer: bool = False
     ) -> shapes.Joining:
-        """Accept an invitation, and wait until the inviter was tried once. The daemon goes on trying.
+        """Accept an invitation, and wait for the first try to reach the inviter. The daemon goes on trying.
 
-        A guest who `via_mailbox` at a mailbox does not need the addresses of the link.
-        The link of an introduction `is_offer`, also if the user has copied it from its note.
+        A guest who joins `via_mailbox` does not need the invitation's addresses. `is_offer` marks the link of
+        an introduction. Such a link is also recognised if the user has copied it from its note.
 
         Raises:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
@@ -107,7 +107,7 @@ class JoinService:
                 while is_crowded and not attempt.is_over:
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
-                    # A try that times out in the crowd looks like one to a machine that is off.
+                    # A timeout at a busy inviter looks the same as a machine that is off.
                     is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
         is_other_person = all(
             NoticeCode.ANOTHER_PERSON.matches(unreached.problem) for unreached in attempt.problems
@@ -128,7 +128,7 @@ class JoinService:
             await self._follow_continuation(attempt, attempt.rival, yes=request.yes)
         status = await self._describe_join(attempt.saved, attempt)
         if attempt.is_over:
-            # The user gets to know it now. What happens later is news.
+            # The reply tells the user this result. Later results appear in the news.
             await self._joiner.give_up(attempt.saved.number)
         if attempt.end_reason is not None:
             if await self._env.store.read(lambda db: was_member(db, self._env.keys.author, content)):
@@ -138,12 +138,12 @@ class JoinService:
         return status
 
     async def refresh_status(self, previous: shapes.Joining) -> shapes.Joining:
-        """Show the present state of an invitation that was being tried."""
+        """Return the present status of an invitation that was being tried."""
         attempt = self._joiner.attempts.get(previous.number)
         return previous if attempt is None else await self._describe_join(attempt.saved, attempt)
 
     async def list_joins(self) -> shapes.Joins:
-        """List the invitations that are still tried, and those that ended in vain."""
+        """List the invitations that are still tried, and those that have failed."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=False))
         attempts = self._joiner.attempts
         waiting = [invitation for invitation in saved if invitation.joined_at is None]
@@ -157,7 +157,7 @@ class JoinService:
         )
 
     async def give_up(self, number: int) -> shapes.Joining:
-        """Try an invitation no more.
+        """Stop trying an invitation, and return its last status.
 
         Raises:
             DomainError: there is none of this number.
@@ -174,7 +174,7 @@ class JoinService:
         return status
 
     async def _follow_continuation(self, attempt: JoinAttempt, rival: AnyCircle, *, yes: bool) -> None:
-        """Follow the continuation that a link led to, or raise the question."""
+        """Follow the team's continuation that a link led to. Without `yes`, raise a request to confirm."""
         store = self._env.store
         if not yes:
             await self._joiner.give_up(attempt.saved.number)
@@ -185,7 +185,7 @@ class JoinService:
         attempt.end_reason, attempt.circle, attempt.inviter = None, rival.id, rival.owner
 
     def check_invitation(self, text: str) -> Invitation:
-        """Read an invitation, and refuse one that cannot work. This dials nobody."""
+        """Parse an invitation, and refuse it if it cannot work. No connection is made."""
         content = checked_invitation(text)
         if content.kind is Kind.DEVICE:
             raise DomainError(
@@ -210,7 +210,7 @@ class JoinService:
         return content
 
     def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
-        """Check the petname now, since there may be nobody to ask later."""
+        """Check the petname now, since the user may be away when the inviter answers."""
         petname, view = validate_petname(requested), self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:
             raise DomainError(
@@ -256,7 +256,7 @@ class JoinService:
 
 
 def checked_invitation(text: str) -> Invitation:
-    """Read an invitation that the user gave. Raises DomainError."""
+    """Parse the text of an invitation. Raise DomainError if it is invalid."""
     try:
         return read_invitation(text)
     except BadInvitation as error:

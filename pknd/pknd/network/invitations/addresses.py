@@ -13,7 +13,7 @@ from pknd.base import log
 from pknd.network.peers.mdns import interface_addresses, interface_ipv6_addresses
 
 _MAX_NAME_CHARS = 34
-"""A team's link has room for no longer name."""
+"""Longest host name that fits into a team's invitation link."""
 _RESOLVE_TIMEOUT_SECONDS = 5.0
 _MAX_IPV4_ADDRESSES = 3
 _MAX_IPV6_ADDRESSES = 2

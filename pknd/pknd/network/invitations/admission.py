@@ -25,14 +25,17 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, mark_joined, saved_invitations
 
 MarkUsed = Callable[[sqlite3.Connection], None]
-"""Marks the invitation as used. It belongs into the transaction that admits the guest."""
+"""Callback that marks an invitation as used. It must run in the transaction that admits the guest."""
 
 
 @value_class
 class Guest:
-    """Guest who has proved the secret. `name` is claimed by them, `petname` chosen by the inviter; `data` is
-    what their message had for this kind of invitation. `is_repeat`: they were admitted before, and the
-    answer may have been lost."""
+    """A guest who has proved the secret of an invitation.
+
+    The guest claims `name`, and the inviter chose `petname`. `data` is the part of the request that depends
+    on the kind of invitation. `is_repeat` means that the guest was admitted before, and may have missed the
+    answer.
+    """
 
     peer: PeerAuthenticated
     name: str
@@ -43,7 +46,7 @@ class Guest:
 
 
 class Admission(Protocol):
-    """Admission of guests by one kind of invitation."""
+    """Callable that admits the guests of one kind of invitation."""
 
     async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
         """Admit a guest, and return the data for the reply.
@@ -54,7 +57,7 @@ class Admission(Protocol):
 
 
 class InvitationUnusable(Exception):
-    """Invitation that somebody else used, or the inviter removed, a moment before."""
+    """Error for an invitation that another guest has just used, or that the inviter has just removed."""
 
     def __init__(self, state: m.JoinState = m.JoinState.USED) -> None:
         super().__init__(state.name)
@@ -62,7 +65,7 @@ class InvitationUnusable(Exception):
 
 
 class InvitationHost:
-    """Answers guests who have an invitation."""
+    """Service that answers the join requests of invited guests, and members' requests to leave."""
 
     def __init__(self, env: Environment, people: People, admissions: Mapping[Kind, Admission]) -> None:
         self._env = env
@@ -71,12 +74,12 @@ class InvitationHost:
         self._tasks = Tasks()
         self._circle_admission = CircleAdmission(env, people)
         self._lock = asyncio.Lock()
-        """Two requests at once would both count as the first use of an invitation."""
+        """Serialises requests. Two at once would both count as the first use of an invitation."""
 
     async def answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
-        """Decide on a guest. A connection that ends meanwhile does not interrupt it.
+        """Answer a request to join or leave. The work goes on even if the connection ends.
 
-        A fault here, such as a full disk, is no refusal: the guest comes again.
+        A local fault, such as a full disk, is no refusal. The guest is asked to try again later.
         """
         return await asyncio.shield(self._tasks.begin(self._handle_request(peer, message)))
 
@@ -146,7 +149,7 @@ class PersonAdmission:
 async def trust_by_invitation(
     people: People, author: AuthorId, petname: str | None, in_transaction: MarkUsed
 ) -> None:
-    """Trust a person, under the petname if it is free, and do `in_transaction` in the same transaction."""
+    """Trust a person, under the petname if it is free, and run `in_transaction` in the same transaction."""
     try:
         await people.trust(did_key(author), petname=petname, in_transaction=in_transaction)
     except DomainError:

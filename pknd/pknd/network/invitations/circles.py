@@ -58,12 +58,15 @@ from pknd.storage.store.social.teams import (
 )
 
 _ANNOUNCE_SECONDS = 2.0
-"""A guest's answer waits at most so long for the members to be told, and a crowd is gathered so long."""
+"""Longest wait for members to be notified before a guest gets the answer.
+
+Guests who arrive together are also collected for this long.
+"""
 NO_TEAM_OF_TWO = "this offer leads to no team of two: others are in it, and may see that you tried to join"
 
 
 class NeedsConsent(Exception):
-    """A link that leads to other admins of a circle, whom the user has not agreed to."""
+    """Error for a link that leads to a circle's continuation, whose admins the user has not accepted."""
 
     def __init__(self, rival: AnyCircle) -> None:
         super().__init__(rival.name)
@@ -71,11 +74,11 @@ class NeedsConsent(Exception):
 
 
 class NoTeamOfTwo(Exception):
-    """The link of an introduction that leads to a larger team."""
+    """Error for an introduction's link that leads to a team of more than two people."""
 
 
 class CircleAdmission:
-    """Admits the guests of a circle's invitations, many at a time."""
+    """Admission of the guests who use a circle's invitation links, many at a time."""
 
     def __init__(self, env: Environment, people: People) -> None:
         self._env = env
@@ -108,7 +111,7 @@ class CircleAdmission:
         return reply
 
     async def _announce(self, audience: str, records: list[Record]) -> None:
-        """Tell the members of a guest. That is work on every connection, so a crowd shares one turn."""
+        """Notify the members of a new guest. That is work on every connection, so guests are batched."""
         self._unannounced.append((audience, records))
         async with self._announce_lock:
             if len(self._unannounced) > 1:
@@ -137,7 +140,7 @@ def find_proved_circle(
 
 
 def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = False) -> list[Address]:
-    """List where the other machines that admit guests were last reached, or their `public` addresses."""
+    """List the last working addresses of other admins' machines, or their `public` addresses."""
     team = team_of(db, audience)
     return [
         Address(*parse_address(address))
@@ -150,7 +153,7 @@ def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = Fal
 
 
 def read_referred_admins(invitation: Invitation, host: Connection, reply: m.Joined) -> list[Address] | None:
-    """Read the admins to dial from a refusal; None unless the host knows the invitation's circle."""
+    """Read the addresses of admins from a refusal. Return None unless the host knows the circle."""
     try:
         addresses = read_referral(reply.data, invitation)
     except (BadEncoding, BadField):
@@ -169,7 +172,7 @@ def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
 
 
 def is_introduction_link(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
-    """Tell whether a link stands in an introduction that a friend has passed on to the user."""
+    """Tell whether a link is part of an introduction that a friend has passed on to the user."""
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
     copies = (decode_stored(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
     return any(_offered_pin(db, env, copy) == link.pin for copy in copies)
@@ -191,7 +194,7 @@ def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> byte
 def _newest_key_blocks(
     db: sqlite3.Connection, env: Environment, audience: str, peer: PeerAuthenticated
 ) -> list[bytes]:
-    """Give a member the last roster and its key. The older ones follow on any connection."""
+    """Return the blocks of the last roster and its key for a member. Older keys follow on any connection."""
     circle = managed_circle(db, env.keys.author, audience)
     if circle is None or removed_at(db, peer.author, peer.device) is not None:
         return []
@@ -226,7 +229,7 @@ async def enter_circle(
 async def join_if_listed(
     env: Environment, people: People, saved: SavedInvitation, audience: str, host: AuthorId | None
 ) -> AuthorId | None:
-    """Join an invitation's circle if it lists the user, and return their admin.
+    """Join an invitation's circle if it lists the user, and return the admin who admitted them.
 
     Raises:
         NeedsConsent, NoTeamOfTwo.

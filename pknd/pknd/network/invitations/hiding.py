@@ -15,12 +15,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
 
 _REPEAT_WINDOW_MS = 10 * 60_000
-"""A guest who missed the answer can ask again for so long."""
+"""How long after an admission a guest who missed the answer can ask again."""
 
 
 @value_class
 class HiddenModeGate:
-    """The channel's `Gate`."""
+    """The channel's `Gate`, which shuts out uninvited strangers while the setting `hidden` is on."""
 
     env: Environment
     config: ConfigFile
@@ -45,6 +45,7 @@ class HiddenModeGate:
         return not any(author in people for people in known_groups)
 
     async def expects_guests(self) -> bool:
+        """Tell whether an invitation is open, or was used so lately that its guest may ask again."""
         view = self.people.view
         teams = [team for team in view.teams.values() if team.id in view.circles and view.me in team.admins]
         expiry_times = [

@@ -1,4 +1,4 @@
-"""Introducers in invitations: friends of the inviter through whom a guest gets past two routers."""
+"""Introducers: friends of an inviter, through whom a guest connects when both are behind routers."""
 
 from __future__ import annotations
 
@@ -22,14 +22,20 @@ from pknd.network.reach.sockets import connect, send_ticket
 
 @value_class
 class Introducers:
-    """`on_reached` is told of an introducer that led to the inviter, so that it is dialled again later."""
+    """Service that chooses the introducers for invitations, and dials inviters through introducers.
+
+    `on_reached` is called with an introducer that led to the inviter, so that it is dialled again later.
+    """
 
     network: Network
     reach: Reach
     on_reached: Callable[[Connection], Awaitable[None]]
 
     def available_addresses(self, circle: str | None) -> Iterator[Address]:
-        """List connected friends whom a guest can dial, helpers first. A circle's members count too."""
+        """Yield the addresses of connected friends whom a guest can dial, helpers first.
+
+        A circle's members count too.
+        """
         for connection, report in self.reach.friends.reports():
             if not (report.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
@@ -57,11 +63,11 @@ class Introducers:
         return (Address(*listener) for listener in self.reach.addresses.open_listeners())
 
     async def invitations_changed(self) -> None:
-        """Tell the introducers which invitations hold now."""
+        """Notify the introducers of the invitations that are valid now."""
         await self.reach.on_consent_changed()
 
     def dialers_via_friends(self, invitation: Invitation) -> list[Callable[[], Awaitable[Connection]]]:
-        """List a way through each connected friend of the guest, since any of them may know the inviter."""
+        """List a dial function for each connected friend of the guest, since any may know the inviter."""
         friends = (connection for connection, report in self.reach.friends.reports() if report.trusts)
         return [
             partial(self.reach.socket_opener.connect_to_inviter, friend, invitation.secret)
@@ -84,7 +90,7 @@ class Introducers:
 
 
 async def dial_through(network: Network, address: Address, invitation: Invitation) -> Connection:
-    """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
+    """Connect to the inviter, with an introducer as the relay. Raise ChannelError or OSError on failure."""
     remote = (address.host, address.port)
     existing = (
         connection

@@ -1,4 +1,4 @@
-"""The guest's side: invitations of others are tried until the inviter answers."""
+"""The guest's side of joining: retrying accepted invitations until the inviter answers."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ ANSWER_TIMEOUT_SECONDS = 20.0
 FIRST_BACKOFF_SECONDS = 2.0
 MAX_BACKOFF_SECONDS = 300.0
 CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
-"""The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
+"""How long after its expiry by this clock an invitation is still tried. The inviter's clock decides."""
 EXPIRED_MESSAGE = "this invitation has expired"
 _TOO_OLD_MESSAGE = "the pkn there is too old for invitations: update it"
 _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
@@ -86,29 +86,27 @@ _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
 
 @value_class
 class Inviter:
-    """Inviter who admitted us.
+    """An inviter who has admitted the user.
 
-    `name` is claimed by them, `petname` chosen by the user; `request_data` is what the
-    reply had for this kind of invitation."""
+    The inviter claims `name`, and the user chose `petname`.
+    """
 
     peer: PeerAuthenticated
     name: str
     petname: str | None
     data: bytes
+    """The part of the reply that depends on the kind of invitation."""
 
 
 class Acceptance(Protocol):
-    """Acceptance of one kind of invitation."""
+    """The guest's steps that depend on the kind of invitation."""
 
     async def request_data(self, peer: PeerAuthenticated) -> bytes:
         """Return what the inviter needs besides the proof."""
         ...
 
     async def accept(self, inviter: Inviter, record_join: MarkUsed) -> None:
-        """Do what the invitation is for.
-
-        `record_join` ends the tries, and belongs into the same transaction.
-        """
+        """Carry out the invitation. `mark_joined` ends the tries, and must run in the same transaction."""
         ...
 
 
@@ -127,10 +125,11 @@ class PersonAcceptance:
 
 @dataclass(slots=True)
 class JoinAttempt:
-    """Tries of one invitation. `next_try_at` is in monotonic seconds; `try_finished` is set after each try.
+    """The state of the repeated tries to join by one invitation.
 
-    `skips_backoff`: something changed during the try, so that the next one need not wait. `problems` are
-    those of the last try, `end_reason` says why there will be no other.
+    `next_try_at` is in monotonic seconds, and `try_finished` is set after each try. `skips_backoff` means
+    that something changed during the try, so the next need not wait. `problems` are those of the last try.
+    `end_reason` says why there will be no further try.
     """
 
     saved: SavedInvitation
@@ -144,9 +143,9 @@ class JoinAttempt:
     inviter: AuthorId | None = None
     circle: str | None = None
     rival: AnyCircle | None = None
-    """The continuation that a link led to, and that waits for the user's yes."""
+    """The team's continuation that a link led to, and that waits for the user's consent."""
     admin_addresses: tuple[Address, ...] = ()
-    """Addresses that members have named for an invitation."""
+    """Addresses of admins that members have named for this invitation."""
     try_finished: asyncio.Event = field(default_factory=asyncio.Event)
     asked_hosts: WeakSet[Connection] = field(default_factory=WeakSet)
     """Other hosts that have answered. They are asked again at `ask_again_at`, however often pkn dials."""
@@ -162,6 +161,7 @@ class JoinAttempt:
 
     @property
     def is_unanswered(self) -> bool:
+        """Whether the last try failed because of the network, with no answer from any host."""
         problems = [unreached.problem for unreached in self.problems]
         is_answered = self.admin_addresses or NoticeCode.CROWDED.matches(*problems)
         return not is_answered and any(code.matches(*problems) for code in DIAL_ADVICE)
@@ -172,11 +172,11 @@ class JoinAttempt:
 
 
 class _GivenUp(Exception):
-    """The user gave the invitation up during a try."""
+    """Signal that the user gave up the invitation during a try."""
 
 
 class Joiner:
-    """Tries invitations of others as long as the daemon runs."""
+    """Background service that retries accepted invitations as long as the daemon runs."""
 
     def __init__(
         self,
@@ -201,7 +201,7 @@ class Joiner:
         self._wakeup = Wakeup()
 
     def start_attempt(self, saved: SavedInvitation) -> JoinAttempt:
-        """Try an invitation now, and again until it is over."""
+        """Try an invitation now, and retry it until it succeeds or ends."""
         attempt = self.attempts.get(saved.number)
         if attempt is None or attempt.is_over:
             attempt = self.attempts[saved.number] = JoinAttempt(saved, saved.content, 0)
@@ -236,7 +236,7 @@ class Joiner:
         )
 
     def on_connected(self, connection: Connection) -> None:
-        """Note a new connection, which may be to an inviter."""
+        """Retry the invitations that the peer of a new connection may be able to admit."""
         for attempt in self.attempts.values():
             # A try notices its own connection by itself.
             is_own_dial = attempt.is_trying and connection.outbound
@@ -246,20 +246,23 @@ class Joiner:
                 self._wakeup.set()
 
     def retry_all(self) -> None:
-        """Try all again, after the network has changed."""
+        """Retry all invitations, after the network has changed."""
         for attempt in self.attempts.values():
             attempt.retry_now(self._env.monotonic())
         self._wakeup.set()
 
     def retry_unanswered(self) -> None:
-        """Dial again for the open invitations that the network has held up."""
+        """Retry the open invitations whose last try failed because of the network."""
         for attempt in self.open_attempts():
             if attempt.is_unanswered and not attempt.is_trying:
                 attempt.next_try_at = self._env.monotonic()
                 self._wakeup.set()
 
     def open_attempts(self) -> list[JoinAttempt]:
-        """List the tries of invitations that have not expired. Others go on slowly, for a lost answer."""
+        """List the unfinished attempts whose invitations have not expired.
+
+        Expired ones are still tried slowly, in case an answer was lost.
+        """
         now = self._env.now()
         return [
             attempt
@@ -268,7 +271,7 @@ class Joiner:
         ]
 
     async def run(self) -> None:
-        """Try what is due, also what an earlier run left, as long as the daemon runs."""
+        """Start each try when it is due, also for invitations that an earlier run of the daemon left."""
         for saved in await self._env.store.read(lambda db: saved_invitations(db, own=False)):
             if saved.joined_at is None and saved.end_reason is None and saved.number not in self.attempts:
                 self.start_attempt(saved)
@@ -449,7 +452,10 @@ class Joiner:
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
     async def _end_unless_knocking(self, attempt: JoinAttempt, reason: str) -> None:
-        """A request in a mailbox outlasts its link, since an admin may still decide on it."""
+        """End an attempt, unless its link has merely expired while a knock waits in a mailbox.
+
+        An admin may still decide on that knock.
+        """
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
         if reason != EXPIRED_MESSAGE or attempt.saved.text not in mailbox_invitations:
             await self._end_attempt(attempt, reason)

@@ -34,7 +34,10 @@ _ANSWER_TIMEOUT_SECONDS = 5.0
 async def answer_member(
     env: Environment, people: People, tasks: Tasks, person: AuthorId, request: m.Seat
 ) -> m.Joined:
-    """Let a member leave, or refuse a return. An earlier state of the database decides nothing."""
+    """Answer a member's request to leave a circle, or refuse a former member's return.
+
+    A database that is paused after going back to an earlier state decides nothing.
+    """
     view = people.view
     circle = view.circles.get(request.circle)
     if circle is None or view.me not in circle.admins or person not in circle.people | circle.former:
@@ -58,7 +61,7 @@ async def answer_member(
 
 
 class MembershipRequests:
-    """Sender of the user's choices to the admins of circles."""
+    """Service that sends the user's requests to leave or rejoin a circle to its admins."""
 
     def __init__(self, env: Environment, network: Network) -> None:
         self._env = env
@@ -67,7 +70,7 @@ class MembershipRequests:
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.PEOPLE)
 
     async def notify_admins(self, circle: AnyCircle, request: m.Seat) -> m.JoinState:
-        """Tell the connected admins of a choice that the user makes now, until one has agreed."""
+        """Send a request to the circle's connected admins in turn, until one agrees."""
         states = []
         for connection in self._connections_to_admins(circle):
             states.append(await _send_request(connection, request))
@@ -76,7 +79,7 @@ class MembershipRequests:
         return states[0] if states and m.JoinState.NOT_NOW not in states else m.JoinState.NOT_NOW
 
     async def run(self) -> None:
-        """Tell admins that the user has left their circles, once a connection and change."""
+        """Notify admins that the user has left their circles, once for each connection and circle version."""
         while True:
             await self._wakeup.wait(debounce=_DEBOUNCE_SECONDS)
             await self._env.store.pause.wait()

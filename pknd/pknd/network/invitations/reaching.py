@@ -1,4 +1,4 @@
-"""Ways to an inviter: their connected machines, and the addresses of the invitation."""
+"""Connecting to an inviter: by an existing connection, the invitation's addresses, or a friend."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from pknd.network.peers.dial_race import STAGGER_SECONDS, DialAttempt, race_dial
 from pknd.network.peers.service import join_address
 
 DIAL_TIMEOUT_SECONDS = 8.0
-"""For one address, from the first packet to the authenticated peer."""
+"""Time limit for one address, from the first packet until the peer is authenticated."""
 _FRIEND_DELAY_SECONDS = 0.3
-"""Before a friend is asked, who may not have heard of a new invitation yet."""
+"""Delay before dialling through a friend, who may not have heard of a new invitation yet."""
 _FALLBACK_STAGGER_SECONDS = 0.1
-"""Between the requests to two friends, so that few of them open a pipe."""
+"""Delay between the requests to two friends, so that few of them open a relayed connection."""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
 _OTHER_NETWORK_TEXT = "answers: you may be on another network"
 _BUSY_NOTICE = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
 class InviterNotReached(Exception):
-    """No address led to the inviter."""
+    """Error for an inviter who was reached at no address. `problems` has the reason for each."""
 
     def __init__(self, problems: tuple[Unreached, ...]) -> None:
         super().__init__("the inviter was not reached")

@@ -1,4 +1,4 @@
-"""Invitations made here: make, list and remove them."""
+"""The user's own invitations: creating, listing and removing them."""
 
 from __future__ import annotations
 
@@ -52,13 +52,16 @@ from pknd.storage.store.social.invitations import (
 DEFAULT_MINUTES = 7 * 24 * 60
 MAX_MINUTES = 366 * 24 * 60
 _MAX_PREFERRED_ADMINS = 2
-"""Other admins whose addresses go into an invitation before the further ones of this machine."""
+"""Most addresses of other admins that go into an invitation before this machine's further addresses."""
 MAX_SAVED_INVITATIONS = 256
-"""Invitations, used and expired ones included. Each guest's proof is compared with all."""
+"""Most stored invitations, used and expired ones included. Each guest's proof is compared with all."""
 
 
 class InvitationService:
-    """Invitations of this person. `addresses` gives those at which others may reach this machine."""
+    """Service that creates, lists and removes the user's invitations.
+
+    `addresses` returns the addresses at which others may reach this machine.
+    """
 
     def __init__(
         self,
@@ -189,7 +192,7 @@ class InvitationService:
         return invitation
 
     async def list_invitations(self) -> shapes.Invitations:
-        """List the invitations, used and expired ones for a month."""
+        """List the user's invitations. Used and expired ones stay listed for a month."""
         saved = await self._env.store.read(lambda db: saved_invitations(db, own=True))
         return shapes.Invitations(
             tuple([await self._describe_invitation(invitation) for invitation in saved])

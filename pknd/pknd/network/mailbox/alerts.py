@@ -19,11 +19,11 @@ from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.social.trust.view import PeopleView
 
 SILENCE_ALERT_MS = 3 * DAY_MS
-"""Longer than a weekend."""
+"""How long other members may be silent before an alert. It is longer than a weekend."""
 _LOSS_ALERT_MS = 7 * DAY_MS
-"""An alert about a loss ends by itself, since no act of the user can end it."""
+"""How long an alert about a loss is shown. It ends by itself, since the user cannot end it."""
 _OFFLINE_GRACE_MS = HOUR_MS
-"""A laptop without a network is no fault of the mailbox."""
+"""How long a storage may be unreachable without an alert, since a laptop is often offline."""
 
 
 def mailbox_alerts(

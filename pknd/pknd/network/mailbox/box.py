@@ -1,4 +1,4 @@
-"""One team's mailbox on this machine: when its rounds run, and how they went."""
+"""One team's mailbox on this machine: the schedule of its sync rounds, and their results."""
 
 from __future__ import annotations
 
@@ -58,16 +58,19 @@ from pknd.storage.store.social.people import device_block
 
 ROUND_INTERVAL_SECONDS = 60.0
 FLUSH_TIMEOUT_SECONDS = 10.0
-"""A command waits so long for its round."""
+"""Longest time that a command waits for its round."""
 _DEBOUNCE_SECONDS = 0.5
-"""Records that are written in a row share a pack."""
+"""Delay after a change, so that records that are written in a row share a pack."""
 _MAX_FAILED_LOGINS, _LOGIN_BACKOFF_MS = 2, 6 * HOUR_MS
 """Failed logins before a pause, and its length. A company locks an account after three to ten."""
 MAX_LISTED = 20
 
 
 class Mailbox:
-    """A mailbox whose `saved.number` is 0 is on trial, and leaves no note in the store."""
+    """One place of a team's mailbox, with the loop that reads and writes it in rounds.
+
+    While `saved.number` is 0, the place is on trial and is not saved in the store.
+    """
 
     def __init__(
         self,
@@ -92,10 +95,11 @@ class Mailbox:
         self._next_round = asyncio.Event()
         self._lock = asyncio.Lock()
         self._last_idle_round: tuple[object, int] = (None, 0)
-        """The store's stamp at the last round that found nothing to do, and its time."""
+        """The store's change stamp at the last round that found nothing to do, and that round's time."""
 
     @property
     def teams(self) -> list[Team]:
+        """The mailbox's team, followed by its sections."""
         return carried_teams(self._deps.people.view, self.saved.circle)
 
     @property
@@ -145,7 +149,7 @@ class Mailbox:
 
     @property
     def _is_alias(self) -> bool:
-        """Whether a replaced place shows a letter that this machine has written into the new one."""
+        """Whether a replaced place is the new one under another path, as it has this machine's new letter."""
         is_later = self.team is not None and self.team.mailbox_update != self.saved.confirmed
         return is_later and self._env.keys.device in self.updated_devices
 
@@ -170,12 +174,13 @@ class Mailbox:
 
     @property
     def _same_account_boxes(self) -> list[Mailbox]:
-        """The places that send the same password to the same server. One on trial stands alone."""
+        """The mailboxes that send the same password to the same server. A mailbox on trial stands alone."""
         same_account = [box for box in self._boxes if (box.server, box.login) == (self.server, self.login)]
         return same_account if self in same_account else [self]
 
     @property
     def _is_locked_out(self) -> bool:
+        """Whether logins must pause after failures, so that the server does not lock the account."""
         saved, now = self.saved, self._env.now()
         unproven = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
         counted = unproven if saved in unproven else [saved]
@@ -193,14 +198,14 @@ class Mailbox:
         return sum(other.refusals for other in counted) >= _MAX_FAILED_LOGINS and bool(must_wait)
 
     async def load(self) -> None:
-        """Read the stored findings and the login, before any mailbox has a round."""
+        """Read the stored status and the login. This must happen before any mailbox runs a round."""
         self._saved_status = await self._env.store.read(partial(read_status, mailbox=self.saved.number))
         self.status = replace(self._saved_status)
         with suppress(DomainError):  # The first round reports it.
             self.login = await asyncio.to_thread(read_login, self._deps.keys_folder, self.saved.address)
 
     async def replace_login(self, login: Login) -> None:
-        """Go on with a password that the server has just taken for another place."""
+        """Switch to a password that the server has just accepted for another place."""
         async with self._lock:
             await asyncio.to_thread(save_login, self._deps.keys_folder, self.saved.address, login)
             if self._place:
@@ -210,6 +215,7 @@ class Mailbox:
         self.retry_now()
 
     async def unread_work(self) -> list[Contribution]:
+        """List the work that former members left in this place, and that no admin has accepted yet."""
         view, teams, number = self._deps.people.view, self.teams, self.saved.number
         return await self._env.store.read(
             lambda db: [
@@ -220,6 +226,7 @@ class Mailbox:
         )
 
     def oversized_records(self, circle: str) -> dict[Cid, str]:
+        """Return the user's records that are too large for the mailbox, each with the reason."""
         return self.status.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
@@ -230,6 +237,7 @@ class Mailbox:
         self._wakeup.set()
 
     async def flush(self) -> None:
+        """Start a round now, and wait a limited time for its end."""
         self.retry_now()
         await _wait_for_event(self._next_round, FLUSH_TIMEOUT_SECONDS)
 
@@ -259,13 +267,17 @@ class Mailbox:
             await self._place.close()
 
     async def probe_and_read_letters(self) -> None:
-        """Try the place, and learn the team's members from it. Raises DomainError."""
+        """Test the place, and learn the team's members from its letters. Raise DomainError on failure."""
         await (await self._open())[0].probe()
         await self._refresh_listing()
         await self._read_letters()
 
     async def end_trial(self) -> None:
-        """End the trial. A sync client may still be bringing the packs of those who came earlier."""
+        """Save the mailbox, which ends its trial.
+
+        Posting waits if the place has members' files, since a sync client may still be downloading their
+        packs.
+        """
         self.saved = await self._env.store.write(lambda db: save_mailbox(db, self.saved))
         storage, rounds = await self._open()
         rounds.turn.start(
@@ -273,7 +285,7 @@ class Mailbox:
         )
 
     async def retire(self) -> None:
-        """Go on reading a place that the team has left, while another one is in use."""
+        """Mark this place as replaced. It is still read while another place is in use."""
         await self._update_saved(
             replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
         )
@@ -281,13 +293,16 @@ class Mailbox:
         self.retry_now()
 
     async def clear_posted_marks(self) -> None:
-        """Take back the marks "put into the mailbox"."""
+        """Clear the mark "put into the mailbox" from the teams' undelivered records."""
         for circle in [team.id for team in self.teams]:
             if undelivered := await self._env.store.read(partial(undelivered_ids, circle=circle)):
                 await self._env.store.write(partial(mark_in_mailbox, sealed_ids=undelivered, is_posted=False))
 
     async def fetch_payload(self, stored: StoredRecord) -> bool:
-        """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
+        """Fetch a large payload, and return whether that worked.
+
+        A storage failure is not raised, since the rounds report it and peers may have the payload too.
+        """
         try:
             if self._storage_and_rounds and not (self.saved.refusals or self._is_locked_out):
                 return await fetch_parts(self._env, self._storage_and_rounds[0], stored)
@@ -377,13 +392,17 @@ class Mailbox:
                 return
 
     async def _keep_for_unread_work(self) -> bool:
-        """Go on reading an ended mailbox while work waits there. The admin who ended it may not see that."""
+        """Keep reading an ended mailbox if unread work waits there, and return whether any does.
+
+        The admin who ended the mailbox may not see that work.
+        """
         has_unread_work = bool(await self.unread_work())
         if has_unread_work and not self.saved.is_replaced:
             await self.retire()
         return has_unread_work
 
     async def _try_round(self, stamp: object) -> bool:
+        """Run a round, and record its outcome. Return whether further rounds are needed."""
         problem: DomainError | None
         try:
             storage, _ = await self._open()
@@ -477,7 +496,10 @@ class Mailbox:
         return True
 
     async def _log_in_and_list(self, storage: MailboxStorage) -> list[CatalogueEntry]:
-        """List the place, which alone judges a password: a server may refuse an upload in the same words."""
+        """List the place, count a failed login, and return the entries of lost files.
+
+        Only a listing tests the password, since a server may refuse an upload with the same reply.
+        """
         async with self._same_account_boxes[0]._listing_lock:
             if self._is_locked_out:
                 raise denied_error(self.saved.address, is_login=True)

@@ -1,4 +1,4 @@
-"""The form in which the store keeps a catalogue's entries."""
+"""Encoding of a mailbox catalogue's entries for the store."""
 
 from __future__ import annotations
 

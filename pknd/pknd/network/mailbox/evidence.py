@@ -1,4 +1,4 @@
-"""Tells the store what a mailbox's files prove: comparisons, receipts and confirmed removals."""
+"""Storing what a mailbox's files prove: comparisons, receipts and confirmed removals."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from pknd.storage.store.social.peers import record_sign_of_life
 
 
 def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: MailboxSnapshot) -> None:
+    """Record when members were last heard from, and which removals they have confirmed or refused."""
     team, files, versions = shelf.local_state.team, other_members_files(shelf), agents_by_device(shelf)
     for (author, device), time in last_heard_times(files).items():
         record_sign_of_life(db, device, author, time, versions.get(device))
@@ -42,6 +43,10 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
 
 
 async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_confirmed: bool) -> None:
+    """Record which of the user's undelivered records are in the mailbox, and which have reached a member.
+
+    No record counts as being in the mailbox unless the place is confirmed.
+    """
     if not (undelivered := await env.store.read(lambda db: undelivered_ids(db, shelf.local_state.team.id))):
         return
     posted, delivered = await asyncio.to_thread(lambda: (own_posted_records(shelf), delivered_records(shelf)))

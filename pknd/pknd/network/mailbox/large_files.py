@@ -26,6 +26,7 @@ from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 
 
 def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
+    """Return the stored record that a sealed record contains, or None."""
     row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
     return get_by_rowid(db, row[0]) if row else None
 
@@ -62,7 +63,7 @@ async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSn
 
 
 async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredRecord) -> bool:
-    """Fetch an item's payload, if all its parts are listed. Return whether it is here now."""
+    """Fetch an item's payload, if all its parts are listed. Return whether it is now complete."""
     circle, payload, listed = (
         stored.record.audience or "",
         payload_of(stored.record),

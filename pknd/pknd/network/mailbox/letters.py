@@ -38,16 +38,21 @@ from pknd.storage.store.social.teams import device_blocks, known_circle, secret_
 
 @dataclass(eq=False)
 class OpenedLetter:
+    """A decrypted letter, with its catalogue entry and the secrets that it gave this machine."""
+
     entry: CatalogueEntry
     cover: Cover
     letter: Letter
     secrets: Mapping[Cid, bytes]
     changes: Mapping[Change, bytes] = field(default_factory=dict)
-    """Those that the followed log lacks."""
+    """The letter's verified changes that are missing from the followed log, each with its `device` record."""
 
 
 class LetterReader:
-    """One round's reading. `find_team` names the mailbox's team, if need be by the letters."""
+    """Reader of a mailbox's letters during one round.
+
+    `find_team` returns the id of the mailbox's team, and may use the letters to find it.
+    """
 
     def __init__(
         self,
@@ -60,7 +65,7 @@ class LetterReader:
         self._verified_changes: dict[Cid, tuple[Change, bytes]] = {}
 
     async def read(self) -> int:
-        """Take all that the letters give. Return the time until which the round must wait, or 0."""
+        """Store all that the letters contain. Return the time until which the round must wait, or 0."""
         circle = await self._find_team(())
         while True:
             teams = carried_teams(self._deps.people.view, circle)
@@ -111,6 +116,7 @@ class LetterReader:
         return list(self._opened_letters.values())
 
     async def _process_letters(self, circle: str, team: str, letters: Sequence[OpenedLetter]) -> int:
+        """Verify and store one circle's letters. Return the time until which the round must wait, or 0."""
         store, people = self._env.store, self._deps.people
         stored_team, outer_team = await store.read(lambda db: (team_of(db, circle), known_circle(db, team)))
         if circle != team and not (stored_team and stored_team.followed_team_id == team):

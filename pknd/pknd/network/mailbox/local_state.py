@@ -1,4 +1,4 @@
-"""Reads from the store for the rules of a round."""
+"""Reading a mailbox's local state from the store, as input for the rules of a round."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import change_arrival_times, team_of
 
 _MAX_RECORDS_PER_KIND = 64
-"""Of one person and kind in a letter. One member must not be able to make all letters too large."""
+"""Most records of one person and kind in a letter, so that no member can make all letters too large."""
 
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
-    """List a team, then its sections."""
+    """List the teams that a mailbox carries: the team itself, then its sections."""
     teams = (team for team in view.teams.values() if circle and circle in (team.id, team.followed_team_id))
     return sorted(teams, key=lambda team: team.id != circle)
 
@@ -38,13 +38,13 @@ def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
 def read_membership(
     db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team
 ) -> MailboxLocalState:
-    """Read enough to tell sound files from void ones, and to take packs."""
+    """Read only the local state that is needed to tell sound files from void ones, and to store packs."""
     env, team = deps.env, team_of(db, cached_team.id) or cached_team
     me, now = env.keys.author, env.now()
     record_stamp = db.execute(
         "SELECT count(*), max(rowid) FROM record WHERE kind IN ('device', 'retraction', 'drop', 'departure')"
     ).fetchone()
-    # Each day, since a record may have been dated ahead, or have found no room.
+    # The basis changes each day, since a record may have been dated ahead, or have found no room.
     facts = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
     return MailboxLocalState(
         team,
@@ -61,7 +61,10 @@ def read_membership(
 def read_local_state(
     db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team, unreadable: Collection[Cid]
 ) -> MailboxLocalState:
-    """`unreadable` are the records whose payload the store has claimed in vain."""
+    """Read this machine's complete local state of a team.
+
+    `unreadable` are the records whose payload counts as missing, although the store lists it.
+    """
     local_state = read_membership(db, deps, cached_team)
     team, everybody = local_state.team, sorted(local_state.team.people | local_state.team.former)
     has_left = circle_choices(db).get(team.id) is False
@@ -83,7 +86,7 @@ def read_local_state(
 
 
 def read_change_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object:
-    """Read a small value that changes with the teams' logs, records and payloads."""
+    """Read a small value that changes whenever the teams' logs, records or payloads change."""
     query = "SELECT value FROM period_sum WHERE scope = ? ORDER BY author, period"
     stored_teams = [team_of(db, team.id) or team for team in teams]
     sums = [value for team in stored_teams for tag in team.epochs for (value,) in db.execute(query, (tag,))]

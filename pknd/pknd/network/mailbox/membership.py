@@ -1,4 +1,4 @@
-"""Coming and going through a mailbox: a guest's knock, a restored home's team, and an admin's answers."""
+"""Joining and leaving through a mailbox: a guest's knock, a restored home's team, and an admin's answers."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ from pknd.storage.store.social.teams import team_from_root, team_of
 def find_team(
     saved: SavedMailbox, known_circles: Sequence[str], letters: Sequence[OpenedLetter], me: AuthorId
 ) -> str | None:
-    """Find the team of an invitation, or that which the user has named. Raises DomainError."""
+    """Find the team of the mailbox's invitation or typed name. Raise DomainError if the name is ambiguous."""
     if saved.invitation:
         link, circles = (
             read_invitation(saved.invitation),
@@ -55,7 +55,7 @@ def find_team(
         for opened in letters
         if (name_in(opened.letter.circle) or "").casefold() == saved.name.casefold()
     ]
-    # Anybody who can write there could invent a team of that name, but no letter of the user's.
+    # Anybody who can write there could invent a team of that name, but cannot forge the user's letter.
     candidates = {
         opened.letter.circle
         for opened in [opened for opened in matching if opened.cover.author == me] or matching
@@ -93,7 +93,7 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
 
 
 async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mailbox: SavedMailbox) -> bool:
-    """Enter the team of an invitation, or knock until an admin answers. Return whether that goes on."""
+    """Enter an invitation's team, or post a join request. Return whether the guest must go on waiting."""
     env, view = deps.env, deps.people.view
     invitations = await env.store.read(partial(saved_invitations, own=False))
     saved = next((invitation for invitation in invitations if invitation.text == mailbox.invitation), None)
@@ -143,7 +143,7 @@ async def answer_requests(
     shelf: MailboxSnapshot,
     decisions: Mapping[AuthorId, bool] = {},
 ) -> None:
-    """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
+    """Admit the guests who knock, and let members leave. Guests come first, since leaving ends the links."""
     env, local_state, is_changed, records = deps.env, shelf.local_state, False, list[Record]()
 
     def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> MembershipDecision:

@@ -37,11 +37,14 @@ from pknd.storage.store.rows import select_from_values, slice_into_batches
 from pknd.storage.store.social.teams import team_of
 
 _MAX_CONCURRENT_READS = 4
-"""Packs that are read side by side, to hide a server's delay and to use a second core."""
+"""Most packs that are read at once, to hide a server's delay and to use a second core."""
 
 
 class UnreadRecord(NamedTuple):
-    """Only a new item has a `title`: that of a held one may be erased."""
+    """Summary of a record in a former member's pack, which an admin has yet to accept.
+
+    Only a new item has a `title`, since the title of a stored item may be erased.
+    """
 
     author: AuthorId
     kind: str
@@ -50,6 +53,8 @@ class UnreadRecord(NamedTuple):
 
 
 class _OpenedPack(NamedTuple):
+    """A decrypted pack. `records` maps each sealed record's id to its block and its payload."""
+
     local_state: MailboxLocalState
     cover: Cover
     key: EpochKey
@@ -58,7 +63,7 @@ class _OpenedPack(NamedTuple):
 
 
 class Packs:
-    """The packs of a team and its sections during one round."""
+    """Reader and writer of the packs of a team and its sections, during one round."""
 
     def __init__(
         self,
@@ -96,7 +101,7 @@ class Packs:
                     raise result
 
     async def accept_unread_work(self, entry: CatalogueEntry, authors: Collection[AuthorId]) -> None:
-        """Take the records of some former members from a void pack. Raises PlaceError."""
+        """Store some former members' records from a void pack. Raise PlaceError if it cannot be read."""
         if not (opened := await self._storage.open(entry, self._open_pack)):
             raise PlaceError(
                 PlaceFailure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
@@ -104,7 +109,7 @@ class Packs:
         await self._store_pack(opened[1], authors)
 
     async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, UnreadRecord] | None:
-        """Describe the records of a pack that are not held; None if it cannot be fetched now."""
+        """Describe a pack's records that are not stored. Return None if the pack cannot be fetched now."""
         if not (opened := await self._storage.open(entry, self._open_pack)):
             return None
         _, _, absent = await self._store.read(partial(_classify_records, pack=opened[1]))
@@ -119,7 +124,7 @@ class Packs:
         }
 
     async def write(self, local_state: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
-        """Write a pack, unless one that it replaces cannot be fetched now."""
+        """Write a planned pack, unless a pack that it replaces is needed and cannot be fetched now."""
         storage, planned_ids = self._storage, set(plan.records)
         replaced = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
@@ -268,7 +273,11 @@ def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[C
 def _classify_records(
     db: sqlite3.Connection, pack: _OpenedPack
 ) -> tuple[dict[Cid, tuple[bytes, bytes]], set[Cid], list[tuple[Record, Record]]]:
-    """Return the records to keep, those whose record or payload is not held, and the absent ones opened."""
+    """Compare a pack's records with the store.
+
+    Return the records to keep, the ids whose record or payload is not stored, and the absent records as pairs
+    of the sealed and the inner record.
+    """
     rows = select_from_values(
         db,
         "SELECT id, cid, complete FROM found CROSS JOIN record ON id = column1 LEFT JOIN payload"
@@ -290,7 +299,7 @@ def _classify_records(
                 continue
             absent.append((outer, open_sealed(outer, pack.key)))
         except ValueError as error:
-            # A later program's record stays for its peers.
+            # A record from a later release stays in the pack, for the peers that can read it.
             if not isinstance(error, TooNew) and not isinstance(error.__cause__, TooNew):
                 continue
         records[cid] = pack.records[cid]
@@ -301,7 +310,7 @@ def _classify_records(
 def _find_erased(
     db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
 ) -> dict[Cid, Cid]:
-    """Ask the store which records it refuses as erased. It learns nothing from them: they may be void."""
+    """Find the records that the store refuses as erased. The store stays unchanged, as they may be void."""
     erased = {}
     db.execute("SAVEPOINT asking")
     for outer, inner in records:

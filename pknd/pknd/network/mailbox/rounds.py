@@ -1,4 +1,4 @@
-"""The part of a round that follows the letters: it carries out the rules for a team and its sections."""
+"""The part of a mailbox's round after reading the letters: applying the rules to a team and its sections."""
 
 from __future__ import annotations
 
@@ -51,28 +51,30 @@ from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox
 
 _LARGE_FILE_BUDGET_SECONDS = 10.0
-"""After so long, further large files wait for the next round, so that pages do not."""
+"""Time for large files in one round. Further ones wait for the next round, so that pages are not delayed."""
 _MAX_UNREAD_RECORDS = 1000
-"""Records of one circle that its admin is shown. A former member must not fill the store with them."""
+"""Most unread records of one circle that its admin is shown. A former member must not fill the store."""
 
 
 class RoundRunner:
+    """Runner that reads and writes a mailbox's files in each round, once the letters are read."""
+
     def __init__(self, deps: MailboxDependencies, storage: MailboxStorage, status: MailboxStatus) -> None:
         self._status = status
         self._deps, self._env, self._storage = deps, deps.env, storage
         self._unreadable_payloads: set[Cid] = set()
         self.turn = TurnTimer()
         self.next_work_at: int | None = None
-        """The time at which work is due that the last round has left."""
+        """The time at which work that the last round postponed is due."""
         self._upload_limit = UploadLimit()
         self._unread_by_pack: dict[str, dict[Cid, UnreadRecord]] = {}
         self._accepted_ids: set[Cid] = set()
-        """The store may refuse an accepted record, which then needs no further decision."""
+        """The records that the user has accepted. If the store refuses one, it needs no further decision."""
 
     async def run(
         self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_former_place: bool
     ) -> None:
-        """Read all before anything is written: a full storage must still deliver."""
+        """Run one round. All reading comes before any writing, so that a full storage still delivers."""
         storage, has_turn = self._storage, self.turn.is_due(began)
         self._upload_limit.expire(began)
         await storage.read_messages(cover_secrets(teams))
@@ -130,6 +132,7 @@ class RoundRunner:
         }
 
     def _record_leftovers(self, shelves: Sequence[MailboxSnapshot]) -> None:
+        """Record the waiting guests, and the packs that former members and removed devices left."""
         status, me = self._status, self._env.keys.author
         managed = [shelf for shelf in shelves if me in shelf.local_state.team.admins]
         status.guests = late_guests(shelves[0])
@@ -273,7 +276,7 @@ class RoundRunner:
     async def _write_packs(
         self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool
     ) -> PostingPlan | None:
-        """Return None if the storage has refused a size, and smaller packs must be planned."""
+        """Plan and write packs. Return None if the storage refused a size, and smaller packs are needed."""
         posting = await asyncio.to_thread(
             plan_posting,
             self._make_shelf(local_state),

@@ -1,4 +1,4 @@
-"""The mailboxes that this machine uses: naming a place, joining through one, and stopping."""
+"""The mailboxes that this machine uses: choosing a place, joining through one, and stopping."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
 
 
 class MailboxService:
-    """`Mailboxes` documents the commands."""
+    """Service that runs this machine's mailboxes. Its facade `Mailboxes` documents the commands."""
 
     def __init__(self, deps: MailboxDependencies) -> None:
         self._deps, self._env, self._people = deps, deps.env, deps.people
@@ -67,10 +67,11 @@ class MailboxService:
 
     @property
     def current_boxes(self) -> list[Mailbox]:
-        """Each team's latest place. The others are only read."""
+        """The mailbox for each team's latest place. Replaced places are only read."""
         return [box for box in self.boxes if not box.saved.is_replaced]
 
     def places_of(self, box: Mailbox) -> list[Mailbox]:
+        """List all mailboxes of the same team as `box`, including replaced places."""
         return [other for other in self.boxes if other is box or _is_same_team(other.saved, box.saved)]
 
     def _left_behind_address(self, box: Mailbox) -> str | None:
@@ -133,7 +134,7 @@ class MailboxService:
         )
 
     def find_ended(self, ref: str) -> Mailbox | None:
-        """Return a place that is still read for the work that waits there."""
+        """Find an ended mailbox that is still read, because unread work waits there."""
         circle = self._find_known_circle(ref)
         return next((box for box in self.boxes if circle and box.saved.circle == circle.id), None)
 
@@ -203,7 +204,7 @@ class MailboxService:
         return await self.state(box)
 
     def _is_admins_new_place(self, box: Mailbox) -> bool:
-        """Tell whether an admin leaves the team's place, and does not just follow a colleague."""
+        """Tell whether an admin is leaving the team's place, and not just following a colleague."""
         team, keys = box.teams[0], self._env.keys
         if keys.author not in team.admins or box.waits_until:
             return False
@@ -214,7 +215,7 @@ class MailboxService:
         return old.saved.address != box.saved.address and not (old.is_former_place or old.is_unconfirmed)
 
     def _check_not_other_teams(self, box: Mailbox, circle: AnyCircle) -> None:
-        """Ask before a place is taken that has letters of other teams only."""
+        """Raise a request to confirm if the place has letters of other teams only."""
         address, log = box.saved.address, box.team.log if box.team else ()
         covers = [entry.cover for entry in box.entries if entry.kind is FileKind.LETTER and entry.lock]
         is_known = any(
@@ -288,7 +289,10 @@ class MailboxService:
     async def _try_place(
         self, saved: SavedMailbox, login: Login | None, *, may_create: bool
     ) -> AsyncIterator[Mailbox]:
-        """Read the letters in a place. It replaces the team's present one only if the block succeeds."""
+        """Open a place on trial, and read its letters.
+
+        The place replaces the team's present one only if the `async with` block succeeds.
+        """
         keys_folder = self._deps.keys_folder
         address, address_login = await asyncio.to_thread(check_address, saved.address, self._env.home)
         login = login or address_login or await asyncio.to_thread(read_login, keys_folder, address)
@@ -331,7 +335,7 @@ class MailboxService:
                     await other.replace_login(login)
 
     async def _is_login_accepted(self, address: str, login: Login) -> bool:
-        """Try a login before it replaces another, since a server may have a password for each folder."""
+        """Tell whether a place accepts a login. A server may have a different password for each folder."""
         place = open_place(address, login, self._env, self._deps.config)
         try:
             await place.list()
@@ -368,6 +372,7 @@ class MailboxService:
         return False
 
     async def _write_mailbox_change(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
+        """Write the mailbox's hint into the team's log. An empty hint ends the mailbox."""
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def work(db: sqlite3.Connection) -> list[Record]:

@@ -1,4 +1,4 @@
-"""A mailbox's state for the faces, and the services that it needs. Every daemon loads this module."""
+"""A mailbox's state for the front ends, and the services that it needs. Every daemon loads this module."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ from pknd.storage.environment import Environment
 
 @value_class
 class MailboxState:
-    """Times are in ms since 1970. `address` is None if this machine has no place for the mailbox."""
+    """The state of a team's mailbox, as the user is shown it.
+
+    Times are in ms since 1970. `address` is None if this machine has no place for the mailbox.
+    """
 
     circle: str | None
     name: str
@@ -36,8 +39,9 @@ class MailboxState:
     last_round: int | None = None
     problem: str | None = None
     waits_until: int | None = None
-    """A letter removes an admin, and the other letters get until then to arrive."""
+    """The time until which rounds wait for other letters, because one letter removes an admin."""
     halted_by: tuple[AuthorId, ...] = ()
+    """The members whose letters leave this device out, which stops it from posting."""
     files: int = 0
     bytes: int = 0
     last_receipt: int | None = None
@@ -46,12 +50,16 @@ class MailboxState:
     moved: bool = False
     unconfirmed: bool = False
     left_behind: str | None = None
+    """The address that this admin has left without a move, and that members may still use."""
     followed: tuple[AuthorId, ...] = ()
+    """The other members who have followed the last move to the new place."""
     not_followed: tuple[AuthorId, ...] = ()
     unreadable: int = 0
     held_back: tuple[str, ...] = ()
+    """Descriptions of the user's items that are too large for the mailbox."""
     guests: tuple[LateGuest, ...] = ()
     undecided: tuple[str, ...] = ()
+    """Descriptions of the unread work and the join requests that wait for the user's decision."""
 
 
 @value_class

@@ -1,4 +1,4 @@
-"""A place with its catalogue: every fetch, write and deletion is noted there."""
+"""Access to a mailbox's files, with each fetch, write and deletion recorded in a catalogue."""
 
 from __future__ import annotations
 
@@ -36,20 +36,22 @@ from pknd.storage.store.social.mailboxes import save_file_entries
 T = TypeVar("T")
 
 _MAX_FAILURES = 3
-"""Failed fetches that end a round. Those files then pause, so the next round reaches the others."""
+"""Number of failed fetches that ends a round. Those files then wait, so the next round reaches the others."""
 _PLACEHOLDER_NAME = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
 """The name that a sync client gives to a file which it has not downloaded."""
 _KEEP_FILES_HINT = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
 
 
 class MailboxStorage:
+    """A mailbox's place, together with the catalogue of what this machine knows about its files."""
+
     def __init__(self, env: Environment, place: Place, catalogue: Catalogue, device_record: bytes) -> None:
         self._env = env
         self.place = place
         self.catalogue = catalogue
         self.signer = FileSigner(env.keys.device_key, device_record)
         self.failures: dict[str, PlaceError] = {}
-        """The listed files that could not be fetched or deleted."""
+        """The error for each listed file that could not be fetched or deleted."""
         self._failed_fetch_count = 0
         self._placeholders: dict[str, str] = {}
         self._failed_before = {name for name, entry in catalogue.entries.items() if entry.failed}
@@ -74,7 +76,10 @@ class MailboxStorage:
         return self.catalogue.apply_listing(sizes, self._env.now())
 
     def unreadable_files(self) -> list[CatalogueEntry]:
-        """List the files that are wanted in vain. One failure may only mean that a member deleted one."""
+        """List the files that repeatedly could not be read.
+
+        One failure may only mean that a member deleted one.
+        """
         now = self._env.now()
         return [
             entry
@@ -84,7 +89,11 @@ class MailboxStorage:
         ]
 
     def find_problem(self) -> PlaceError | None:
-        """Name the trouble with files. Members mend damaged ones, but an empty one is a placeholder."""
+        """Return the error to report for files that failed, or None.
+
+        Damaged files do not count, since members repair them. An empty file counts, since it is a sync
+        client's placeholder.
+        """
         damaged = (FileStatus.DAMAGED, FileStatus.RUINED)
         names = [
             entry.name for entry in self.unreadable_files() if entry.status not in damaged or not entry.size
@@ -96,7 +105,7 @@ class MailboxStorage:
         return PlaceError(PlaceFailure.UNREADABLE, failure.message if failure else message, _KEEP_FILES_HINT)
 
     async def probe(self) -> None:
-        """Prove that the place lists a new file, and gives it back."""
+        """Check that the place lists a new file and returns its content. Raise PlaceError if not."""
         data = self._env.random_bytes(16)
         await self.place.write(name := f"probe-{data.hex()}.pkn", data)
         try:
@@ -125,7 +134,7 @@ class MailboxStorage:
             }
 
     async def fetch(self, entry: CatalogueEntry) -> bytes | None:
-        """Read a file as it was listed; None if that fails for now."""
+        """Read a file of the listed size. Return None if that fails for now."""
         self.failures.pop(entry.name, None)
         try:
             data = await self.place.read(entry.name, entry.size)
@@ -145,7 +154,10 @@ class MailboxStorage:
         entry: CatalogueEntry,
         read: Callable[[SealedFile, CatalogueEntry], tuple[CatalogueEntry, T | None]],
     ) -> tuple[CatalogueEntry, T] | None:
-        """Fetch a file, and let `read` open it in a thread. The caller notes an entry that it gets back."""
+        """Fetch a file, and decrypt it with `read` in a thread.
+
+        If an entry is returned, the caller must put it into the catalogue.
+        """
 
         def work(data: bytes) -> tuple[CatalogueEntry, T | None]:
             if make_file_name(entry.kind, data) != entry.name:
@@ -173,7 +185,7 @@ class MailboxStorage:
         )
 
     async def check_own_files(self) -> None:
-        """Find the own files that were damaged in place. The rules then write them again."""
+        """Mark this device's files that were damaged in place. The rules then write them again."""
         now = self._env.now()
         for entry in files_to_check(self.entries, self._env.keys.device, now):
             if (data := await self.fetch(entry)) is not None:
@@ -207,7 +219,7 @@ class MailboxStorage:
     async def write(
         self, kind: FileKind, cover: Cover, seal: Callable[[FileSigner, bytes], bytes]
     ) -> CatalogueEntry:
-        """Seal a file in a thread and write it. The caller completes its entry, and notes it."""
+        """Seal a file in a thread and write it. The caller completes its entry and catalogues it."""
 
         def work() -> tuple[str, bytes]:
             data = seal(self.signer, self._env.random_bytes(KEY_BYTES))
@@ -229,7 +241,7 @@ class MailboxStorage:
         self.catalogue.put(replace(entry, message=message))
 
     async def delete(self, names: Collection[str]) -> None:
-        """Delete files. A storage that forbids it still carries new ones."""
+        """Delete files. Failures are only recorded, since a storage that forbids deletion still works."""
         failure_count = 0
         for name in sorted(names, key=self.failures.__contains__):
             try:

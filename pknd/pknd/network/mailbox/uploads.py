@@ -1,4 +1,4 @@
-"""The sizes that a storage has refused, and the user's items that stay behind for their size."""
+"""The upload sizes that a storage has refused, and the user's items that are too large to post."""
 
 from __future__ import annotations
 
@@ -14,25 +14,27 @@ from pknd.storage.store.records.deliveries import undelivered_ids
 
 _LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024
-"""A storage that refuses so little is full."""
+"""Lowest upload limit. A storage that refuses smaller files is taken to be full."""
 _REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
 _TOO_LARGE_REASON = f"is larger than the {MAX_PAYLOAD_BYTES >> 20} MiB that a mailbox carries"
 
 
 class UploadLimit:
+    """A storage's size limit for uploads, as learned from its refusals."""
+
     def __init__(self) -> None:
         self.pack_bytes: int | None = None
         self.refused_ids: set[Cid] = set()
-        """The records that go without their payloads."""
+        """The records that are posted without their payloads, which the storage refused."""
         self._reset_at = 0
 
     def expire(self, now: int) -> None:
-        """Try all sizes again from time to time, since the limit may have been raised."""
+        """Forget the learned limit from time to time, since the server's limit may have been raised."""
         if not is_within(self._reset_at, _LIMIT_LIFETIME_MS, now):
             self.pack_bytes, self.refused_ids, self._reset_at = None, set(), now
 
     def lower_limit(self, local_state: MailboxLocalState, plan: PackPlan) -> bool:
-        """Learn from a refused pack. Return whether the next plan is smaller."""
+        """Lower the limit after a pack was refused. Return whether the next plan will be smaller."""
         if len(plan.records) == 1 and not plan.replaces:
             [cid] = plan.records
             if (

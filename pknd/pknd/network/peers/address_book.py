@@ -11,10 +11,10 @@ from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 Address = tuple[str, int]
 
 MAX_LEARNED_ADDRESSES = 8
-"""Addresses that were not given: so many that have worked, and so many that have not."""
+"""Most unpinned addresses that are kept: this many that have worked, and this many that have not."""
 PUBLIC, INVITATION = "public", "invitation"
 _PINNED_ORIGIN_RANKS = {PUBLIC: 1, INVITATION: 2, "manual": 3}
-"""Origins whose addresses are never pushed out. An address keeps the highest one."""
+"""The ranks of the origins whose addresses are never evicted. An address keeps its highest origin."""
 
 
 @value_class
@@ -27,7 +27,7 @@ class AddressEntry:
     last_failure: int | None = None
     failure: DialFailure | None = None
     is_failing: bool = False
-    """The failure came last. The times cannot tell, since the clock may be set."""
+    """Whether the last dial failed. The two times cannot tell that, since the clock may have been set."""
 
     @property
     def is_pinned(self) -> bool:
@@ -35,15 +35,18 @@ class AddressEntry:
 
 
 class AddressBook:
-    """`entries` has the best address first. It is replaced as a whole, since threads read it."""
+    """The known addresses of one peer.
+
+    `entries` has the best address first. It is replaced as a whole, since threads read it.
+    """
 
     def __init__(self) -> None:
         self.entries: tuple[AddressEntry, ...] = ()
         self.wrong_addresses: set[Address] = set()
-        """Learned addresses at which another device answered. They rest until they are named again."""
+        """Learned addresses at which another device answered. They are skipped until added again."""
         self.public_address: Address | None = None
         self._preferred_address: Address | None = None
-        """Where the peer was last announced or met."""
+        """The address at which the peer was last announced or reached."""
 
     @property
     def has_pinned_address(self) -> bool:
@@ -65,7 +68,7 @@ class AddressBook:
         return not set(self.addresses_to_dial()) <= set(before)
 
     def add_announced(self, addresses: tuple[Address, ...]) -> None:
-        """Add the addresses of an announcement, in place of earlier ones that never worked."""
+        """Add the addresses of an mDNS announcement, in place of earlier ones that never worked."""
         self._preferred_address = addresses[0]
         self._rank_and_trim(
             entry
@@ -75,7 +78,7 @@ class AddressBook:
         self.add(AddressEntry(address, "mdns") for address in addresses)
 
     def set_public(self, address: Address | None) -> None:
-        """Take the address that the peer names as its own. A peer has one at most."""
+        """Set the public address that the peer states as its own. A peer has one at most."""
         self.public_address = address
         self._rank_and_trim(
             entry for entry in self.entries if entry.origin != PUBLIC or entry.address == address
@@ -83,7 +86,10 @@ class AddressBook:
         self.add([AddressEntry(address, PUBLIC)] if address else [])
 
     def is_unproven(self, address: Address) -> bool:
-        """Tell whether only an invitation ties an address to this peer. A team's link names others' too."""
+        """Tell whether only an invitation ties an address to this peer.
+
+        A team's link also has the addresses of other machines.
+        """
         return any(
             entry.address == address and entry.origin == INVITATION and not entry.last_success
             for entry in self.entries

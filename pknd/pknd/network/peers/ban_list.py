@@ -1,4 +1,4 @@
-"""Record of devices that broke the protocol; each is refused for a while (SPEC, Transport)."""
+"""Temporary bans of devices that broke the protocol (SPEC, Transport)."""
 
 from __future__ import annotations
 
@@ -13,22 +13,25 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.peers import record_violation, refused_devices
 
 FIRST_BAN_MS = 60_000
-"""After a first fault: long enough that it cannot be repeated for free, short enough that two versions with a
-bug between them lose little."""
+"""Length of the ban after a first fault.
+
+It is long enough that a fault cannot be repeated for free, and short enough that two versions with a bug
+between them lose little.
+"""
 MAX_BAN_MS = 24 * 3_600_000
 FORGIVEN_AFTER_MS = 7 * 24 * 3_600_000
-"""Faults longer ago than this do not lengthen the next refusal."""
+"""Age after which a fault no longer lengthens the next ban."""
 
 
 def ban_duration_ms(faults: int) -> int:
-    """Calculate how long a device is refused after its `faults`-th fault in a row: a minute, doubled each
-    time."""
+    """Calculate the length of a ban after `faults` faults in a row: a minute, doubled each time."""
     return int(min(MAX_BAN_MS, FIRST_BAN_MS * 2 ** min(max(0, faults - 1), 16)))
 
 
 class BanList:
-    """`run_in_background` is given writes that nobody waits for; `load` reads what is remembered of earlier
-    runs.
+    """The devices that are banned for a while, because they broke the protocol.
+
+    `run_in_background` starts writes that no caller waits for. `load` reads the bans of earlier runs.
     """
 
     def __init__(self, env: Environment, run_in_background: Callable[[Awaitable[None]], object]) -> None:
@@ -41,19 +44,19 @@ class BanList:
         self._banned_until = await self._env.store.read(lambda db: refused_devices(db, now=now))
 
     def ban_reason(self, device: DeviceId) -> str | None:
-        """Say why a device is refused now; None if it is not."""
+        """Return the reason why a device is banned now, or None if it is not."""
         until = self._banned_until.get(device)
         if until is None:
             return None
         remaining_ms = until - self._env.now()
         if remaining_ms <= 0 or remaining_ms > MAX_BAN_MS:
-            # Over; or the clock was set back, and would hold a fault against it for years.
+            # The ban is over, or the clock was set back and would make it last for years.
             del self._banned_until[device]
             return None
         return f"refused for another {-(-remaining_ms // 1000)} s: it broke the protocol"
 
     def ban(self, peer: PeerAuthenticated, reason: str) -> None:
-        """Refuse a device whose fault has ended a connection."""
+        """Ban a device whose fault has ended a connection."""
         self._banned_until[peer.device] = self._env.now() + FIRST_BAN_MS
         self._run_in_background(self._store_violation(peer, reason))
 

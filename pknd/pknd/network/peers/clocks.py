@@ -17,23 +17,27 @@ _MAX_NAMED_DEVICES = 3
 
 
 class ClockMonitor:
-    """Times of other devices, by monotonic seconds: a clock that is corrected agrees at once."""
+    """Monitor of how far this machine's clock differs from the clocks of other devices.
+
+    Each clock is kept as its origin, the time that it showed when this machine's monotonic clock was at zero.
+    So this machine's clock agrees at once when it is corrected.
+    """
 
     def __init__(self, env: Environment, people: CurrentView, network: Network) -> None:
         self._env, self._people, self._network = env, people, network
         self._reported_origins: dict[DeviceId, int] = {}
         self._agreed_origins: dict[DeviceId, int] = {}
-        """This clock's own start when a device last named about the same hour."""
+        """This clock's own origin at the moment when each device last named about the same hour."""
         self._newest_receipts: dict[str, tuple[int, AuthorId, DeviceId]] = {}
         self._last_origin = self._own_origin()
 
     def record_time(self, device: DeviceId, time_ms: int) -> None:
-        """Note the time that a device has told."""
+        """Record the time that a device has reported."""
         self._env.store.changes.notify(Topic.CLOCKS)
         self._reported_origins[device] = time_ms - self._elapsed_ms()
 
     def record_comparison_hour(self, device: DeviceId, instant: int) -> None:
-        """Note the hour that a device has named for a comparison; it shows only clocks that are hours off."""
+        """Record the hour that a device named for a comparison. It reveals only errors of several hours."""
         if device in self._reported_origins:
             if (
                 abs(comparison_instant(self._reported_origins[device] + self._elapsed_ms()) - instant)
@@ -50,7 +54,7 @@ class ClockMonitor:
         self._agreed_origins[device] = self._own_origin()
 
     def record_receipt_time(self, circle: str, time_ms: int, author: AuthorId, device: DeviceId) -> None:
-        """Note the newest receipt of another person in a circle's mailbox. Members renew theirs daily."""
+        """Record the newest receipt of another person in a circle's mailbox. Members renew theirs daily."""
         if self._newest_receipts.get(circle) != (time_ms, author, device):
             self._env.store.changes.notify(Topic.CLOCKS)
         self._newest_receipts[circle] = (time_ms, author, device)
@@ -94,7 +98,7 @@ class ClockMonitor:
         )
 
     def alerts(self) -> list[Alert]:
-        """Name the computers whose clocks disagree. One against one, either may be wrong."""
+        """List alerts about clocks that disagree. If only two clocks disagree, either may be wrong."""
         own_offset, offsets = self.offset_ms(), self._offsets()
         differing = {device: offset for device, offset in offsets.items() if abs(offset) > MAX_AHEAD_MS}
         if own_offset is not None and len(differing) > 1:
@@ -126,7 +130,7 @@ class ClockMonitor:
         ][:_MAX_NAMED_DEVICES]
 
     def warning(self) -> str | None:
-        """Warn about the clock when an item is published for others; None if it is right."""
+        """Return the warning to show when publishing for others, or None if this clock is right."""
         if (offset := self.offset_ms()) is None or not (alerts := self.alerts()):
             return None
         return (
@@ -134,7 +138,7 @@ class ClockMonitor:
         )
 
     def refusal_warnings(self, people: Collection[AuthorId]) -> list[str]:
-        """Warn of these people's computers that refuse this one's new records for their date."""
+        """List a warning for each device of `people` that refuses new records from here as dated ahead."""
         return [
             f"the clock of {self._device_label(device)} is {_describe_offset(-offset)} this one;"
             " it ignores this change until the wrong clock is corrected"
@@ -143,7 +147,10 @@ class ClockMonitor:
         ]
 
     def _offsets(self) -> dict[DeviceId, int]:
-        """Measure how far this clock is ahead of each connected device. Strangers count only if alone."""
+        """Measure how far this clock is ahead of each connected device.
+
+        Strangers' devices count only if no known person's device is among them.
+        """
         own_origin, origins = self._own_origin(), self._agreed_origins | self._reported_origins
         connected = [device for device in origins if device in self._network.connections]
         known = [device for device in connected if self._author_of(device) in self._people.view.neighbours]

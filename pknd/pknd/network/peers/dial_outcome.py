@@ -1,4 +1,4 @@
-"""Outcome of a dial, its explanation, and the pause before the next one."""
+"""The outcome of a dial, its explanation, and the backoff before the next dial."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class DialFailure:
 
 
 def explain_failure(error: Exception) -> DialFailure:
-    """Word the error of a dial, the same for the peer list, `connect` and `join`."""
+    """Describe the error of a dial, in the same words for the peer list, `connect` and `join`."""
     if isinstance(error, WrongDevice):
         return DialFailure(DialOutcome.WRONG_DEVICE, error.reason, answering_device=DeviceId(error.device))
     if isinstance(error, ChannelError):
@@ -81,7 +81,7 @@ def explain_failure(error: Exception) -> DialFailure:
 
 
 def is_refusal(code: CloseCode) -> bool:
-    """Tell whether the two sides do not want each other, so that another dial soon would be useless."""
+    """Tell whether a close code means that one side refuses the other, so that dialling soon is useless."""
     return code in _REFUSAL_CODES
 
 
@@ -96,7 +96,7 @@ def outcome_of(code: CloseCode) -> DialOutcome:
 
 
 def backoff_seconds(failures: int, jitter: float) -> float:
-    """Return the pause after so many failures in a row. It doubles each time.
+    """Return the delay before the next dial, which doubles with each failure in a row.
 
     `jitter` is uniform in 0 to 1, so that many devices do not dial together.
     """

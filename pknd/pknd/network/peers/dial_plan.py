@@ -1,8 +1,8 @@
-"""Plan of dials: which devices, at which addresses, and when. A state machine without I/O.
+"""Schedule of dials: which devices, at which addresses, and when. A state machine without I/O.
 
-Times are seconds, and chance is a number in 0 to 1. A target is a device, or an mDNS instance whose device is
-not known yet. There is one dial at a time for each target and for each address of an instance, so a peer that
-was found in two ways is not dialled twice.
+Times are in seconds, and `random` returns a number from 0 to 1. A target is a device, or an mDNS instance
+whose device is not known yet. There is one dial at a time for each target and for each address of an
+instance, so a peer that was found in two ways is not dialled twice.
 """
 
 from __future__ import annotations
@@ -17,29 +17,31 @@ from pknd.network.peers.dial_outcome import DialFailure, DialOutcome, backoff_se
 
 Key = DeviceId | str
 TargetChooser = Callable[[list[Key], list[Key], int], list[Key]]
-"""Function that chooses from the targets that are ready, given those being dialled and how many will be ready
-soon."""
+"""Function that chooses which of the ready targets to dial.
+
+Its arguments are the ready targets, the targets being dialled, and the number that will be ready soon.
+"""
 
 MAX_CONCURRENT_DIALS = 8
-"""For targets that were just announced, and again for the others, whose silence must not hold those up."""
+"""Limit for newly announced targets, and separately for the rest, whose silence must not delay them."""
 _MAX_EARLY_RETRIES = 4
 MAX_TARGETS = 2048
-"""Devices and instances together. When there are more, the stranger with the most failures goes first."""
+"""Limit on devices and instances together. The stranger with the most failures is evicted first."""
 JITTER_SECONDS = 0.3
 """Random delay, since two devices that find each other at the same moment should not dial at the same
 moment."""
 REFUSAL_BACKOFF_SECONDS = 300.0
-"""Pause after a refusal."""
+"""Longest wait for the next dial after a refusal."""
 DUPLICATE_BACKOFF_SECONDS = 5.0
 SHORT_CONNECTION_SECONDS = 10.0
 """A shorter connection counts as a failure."""
 _EVICTION_RANKS = {"inbound": 2, "mdns": 1}
-"""Ways of being found whose targets make room for others first."""
+"""Rank of a target by how it was found. A higher rank is evicted first."""
 
 
 @value_class
 class Dial:
-    """Order to try these addresses until one answers. The answering device must be `expected_device`."""
+    """Order to try a target's addresses until one answers. Only `expected_device` may answer, if set."""
 
     key: Key
     addresses: tuple[Address, ...]
@@ -49,6 +51,8 @@ class Dial:
 
 @dataclass(slots=True)
 class Target:
+    """A device or mDNS instance to dial, with its addresses and the state of its backoff."""
+
     found_by: str
     due_at: float
     address_book: AddressBook = field(default_factory=AddressBook)
@@ -56,22 +60,22 @@ class Target:
     dialled_at: float = 0.0
     """Time of the last dial."""
     outcome: DialOutcome | None = None
-    """Of the last dial or connection."""
+    """Outcome of the last dial or connection."""
     should_retry_now: bool = False
-    """News came during the dial, so the next one need not wait."""
+    """Whether its backoff was reset during the dial, so that the next dial need not wait."""
     connected_at: float | None = None
     """Time at which it answered a dial, while the connection lasts."""
     short_connections: int = 0
-    """Connections in a row that ended soon."""
+    """Number of consecutive connections that ended soon."""
     is_passed_over: bool = False
-    """Whether it is due, but others were preferred."""
+    """Whether the target is due, but other targets were preferred."""
     instance: str | None = None
     announced_at: float | None = None
     """Time of its last announcement, unless it has left or was connected since."""
     is_unanswered: bool = False
-    """A dial has failed since it announced itself."""
+    """Whether a dial has failed since the target announced itself."""
     is_blocked: bool = False
-    """It was heard again after that, so it has not merely left without a goodbye."""
+    """Whether it announced itself again after a failed dial, so has not just left without a goodbye."""
 
     def forget_announcement(self) -> None:
         self.announced_at, self.is_unanswered, self.is_blocked = None, False, False
@@ -101,7 +105,7 @@ class DialPlan:
         return self.targets[key]
 
     def add_addresses(self, key: Key, entries: Iterable[AddressEntry], found_by: str, now: float) -> bool:
-        """Add addresses of a target. Return whether one is new, which ends the pause."""
+        """Add addresses of a target. Return whether any is new, which resets its backoff."""
         if key == self._own_device or not self.ensure_target(key, found_by, now).address_book.add(entries):
             return False
         self._reset_backoff(self.targets[key], now)
@@ -110,7 +114,10 @@ class DialPlan:
     def on_announcement(
         self, name: str, device: DeviceId | None, addresses: Iterable[Address], now: float
     ) -> bool:
-        """Note an announcement, with its device if that was recognised. Return whether it has news."""
+        """Record an mDNS announcement, with its device if that was recognised.
+
+        Return whether the instance or any of its addresses is new.
+        """
         if device is not None:
             self.identify_instance(name, device, now)
         target = self.ensure_target(device or name, "mdns", now)
@@ -131,7 +138,7 @@ class DialPlan:
         target.due_at = min(target.due_at, now + JITTER_SECONDS * self._random())
 
     def identify_instance(self, name: str, device: DeviceId, now: float) -> None:
-        """Join an unknown instance to the device that it turned out to be."""
+        """Merge an unknown instance into the device that it turned out to be."""
         if (target := self.targets.pop(name, None)) is not None:
             self.ensure_target(device, target.found_by, now).instance = name
             self.add_addresses(device, target.address_book.entries, target.found_by, now)
@@ -154,7 +161,7 @@ class DialPlan:
     def begin_dials(
         self, now: float, is_connected: Callable[[DeviceId], bool], choose: TargetChooser | None = None
     ) -> list[Dial]:
-        """Return the dials to begin now; `on_dial_finished` must follow for each.
+        """Return the dials to begin now. The caller must call `on_dial_finished` for each.
 
         `choose` selects the wanted neighbours from the targets that are ready. The others wait for the next
         event.
@@ -198,7 +205,10 @@ class DialPlan:
         }
 
     def _free_addresses(self, key: Key, now: float) -> tuple[Address, ...]:
-        """List the addresses at which the same peer cannot be dialled already. Without any, wait a moment."""
+        """List a target's addresses at which no other dial may be reaching the same peer.
+
+        If there are none, postpone the target by a second.
+        """
         target = self.targets[key]
         busy_sets = [
             busy_addresses
@@ -223,7 +233,7 @@ class DialPlan:
     def on_dial_finished(
         self, dial: Dial, outcome: DialOutcome, now: float, *, device: DeviceId | None = None
     ) -> None:
-        """Note the end of a dial; `device` is the one that answered."""
+        """Record the outcome of a dial, and schedule the next. `device` is the device that answered."""
         del self._dialling[dial.key]
         target = self.targets.get(dial.key)
         if target is None:
@@ -265,7 +275,7 @@ class DialPlan:
             target.due_at = now + backoff_seconds(max(1, target.short_connections), self._random())
 
     def shorten_refusal_backoff(self, device: DeviceId, now: float) -> None:
-        """Shorten the pause after a refusal. It stays long enough to let others have their turn."""
+        """Shorten the backoff after a refusal. It stays long enough to let other devices have their turn."""
         if (target := self.targets.get(device)) is not None:
             target.due_at = min(
                 target.due_at,
@@ -279,21 +289,24 @@ class DialPlan:
             self._reset_backoff(target, now)
 
     def retry_now(self, is_awaited: Callable[[DeviceId], bool], now: float) -> bool:
-        """End the pause of the few awaited devices that were dialled longest ago. Return whether any is."""
+        """End the backoff of the few awaited devices that were dialled longest ago.
+
+        Return whether any awaited device was in backoff.
+        """
         backed_off = [
             target
             for key, target in self._idle_targets(lambda device: False).items()
             if target.outcome is DialOutcome.FAILED and target.due_at > now
             if isinstance(key, bytes) and is_awaited(key)
         ]
-        # A server has a given address, and does not announce its return.
+        # A server has an address that the user gave, and does not announce its return.
         backed_off.sort(key=lambda target: (not target.address_book.has_pinned_address, target.dialled_at))
         for target in backed_off[:_MAX_EARLY_RETRIES]:
             target.due_at = now
         return bool(backed_off)
 
     def next_due_time(self, is_connected: Callable[[DeviceId], bool]) -> float | None:
-        """Return when `begin_dials` has something to do next, unless an event comes first; None: never."""
+        """Return when `begin_dials` next has work, unless an event comes first. None means never."""
         return min(
             (
                 target.due_at
@@ -304,7 +317,7 @@ class DialPlan:
         )
 
     def is_untried(self, device: DeviceId, now: float) -> bool:
-        """Tell whether a dial is under way or due soon, and the device is not known to be out of reach."""
+        """Tell whether a dial is in progress or due soon, and the device is not known to be unreachable."""
         target = self.targets.get(device)
         if target is None or target.has_failed or not target.address_book.addresses_to_dial():
             return False

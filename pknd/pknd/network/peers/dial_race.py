@@ -17,6 +17,8 @@ STAGGER_SECONDS = 0.25
 
 
 class DialAttempt(Protocol):
+    """One way to dial a peer. It awaits `turn` before its handshake."""
+
     def __call__(self, *, turn: AwaitTurn) -> Awaitable[Connection]: ...
 
 
@@ -25,7 +27,10 @@ async def race_dials(
     on_failure: Callable[[K, DialFailure], object],
     stagger: Callable[[K], float] = lambda key: STAGGER_SECONDS,
 ) -> Connection | None:
-    """Begin the ways in order, each after a pause or a failure. Return None if all have failed."""
+    """Start the attempts in order, each after a delay or a failure, and return the first connection.
+
+    Return None if all attempts have failed.
+    """
     # Of two handshakes at once, the peer might keep the one that this side cancels.
     handshake_lock = asyncio.Lock()
 

@@ -26,9 +26,9 @@ from pknd.network.peers.mdns import MAX_INSTANCES, FoundInstance, blinded_id
 _MIN_WAIT_SECONDS = 0.02
 _MAX_WAIT_SECONDS = 60.0
 _OUTDATED_DIAL_SECONDS = 1.0
-"""A dial that news has outdated may last so long, since it may be about to succeed."""
+"""Time that an outdated dial may last from its start, since it may be about to succeed."""
 GUEST_GRACE_SECONDS = 20.0
-"""A stranger or newcomer who is one too many stays so long, since they may have an invitation."""
+"""Time that a surplus stranger or newcomer stays connected, since they may have an invitation."""
 
 
 class DialerNetwork(Protocol):
@@ -51,12 +51,12 @@ class DialerNetwork(Protocol):
 class Dialer:
     """Dialer that keeps a good set of neighbours connected.
 
-    `clock` gives seconds, `random` a number in 0 to 1, `known_devices` the devices that were met before.
-    `describe`
-    gives the facts about a device that count for the choice. `found_by` has the way in which each dialled
-    device was found. Targets that it `is_excluded` are not dialled. `wall_clock` gives ms since 1970.
-    `on_wrong_device` is told
-    of a device, an unproven address of it, and the other device that has answered there.
+    `clock` returns seconds, `wall_clock` ms since 1970, and `random` a number from 0 to 1. `known_devices`
+    lists the devices that were met before. `describe` returns the facts about a device that count for the
+    choice. Targets for which `is_excluded` is true are not dialled.
+
+    `on_wrong_device` is called with a device, an unproven address of it, and the other device that answered
+    there. `found_by` records how each dialled device was found.
     """
 
     def __init__(
@@ -90,14 +90,14 @@ class Dialer:
         self._neighbourhood: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
         self._surplus_devices: dict[DeviceId, None] = {}
         self._arriving_devices: set[DeviceId] = set()
-        """Dialled devices that `on_connected` has not heard of yet. They take a place already."""
+        """Dialled devices not yet reported to `on_connected`. They already count as neighbours."""
         self._crowded_devices: set[DeviceId] = set()
         self._guest_deadlines: dict[DeviceId, float] = {}
         self._blinded_ids: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
         self._instance_owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(
             MAX_INSTANCES
         )
-        """The device of each announcement, and the state of `known_devices` when it was sought."""
+        """The device of each announcement, and the state of `_known_devices` when it was looked up."""
         self._awaited_devices: list[Collection[DeviceId]] = []
         self._round_ended = asyncio.Event()
         self._wake = Wakeup()
@@ -135,7 +135,7 @@ class Dialer:
         self._plan.forget_instance(instance)
 
     def discovery_method(self, device: DeviceId) -> str | None:
-        """Say how a device was found in this run; None if it was neither dialled nor announced."""
+        """Return how a device was found in this run, or None if it was neither dialled nor announced."""
         if device in self.found_by:
             return self.found_by[device]
         is_announced = any(
@@ -145,7 +145,7 @@ class Dialer:
         return "mdns" if is_announced else None
 
     def add_addresses(self, device: DeviceId, addresses: Iterable[Address], found_by: str) -> None:
-        """Add addresses of a device, which all have one origin."""
+        """Add addresses of a device that were all found in the same way."""
         self.add_entries(device, [AddressEntry(address, found_by) for address in addresses], found_by)
 
     def add_entries(self, device: DeviceId, entries: Collection[AddressEntry], found_by: str) -> None:
@@ -153,14 +153,14 @@ class Dialer:
             self._wake.set()
 
     def retry_all(self, *, has_moved: bool = False) -> None:
-        """Dial everybody soon. After a change of network, the dials in progress lead nowhere."""
+        """Dial all targets soon. `has_moved` means a new network, so dials in progress are cut short."""
         self._plan.retry_all(self._clock())
         for key in self._dial_timers if has_moved else ():
             self._expire_dial(key)
         self._wake.set()
 
     def retry_now(self) -> None:
-        """Dial some friends and colleagues before their pause is over, since the user waits."""
+        """Dial some friends and colleagues before their backoff is over, since the user is waiting."""
         if self._plan.retry_now(
             lambda device: self._is_unreached(device) and self._describe(device).near, self._clock()
         ):
@@ -176,7 +176,7 @@ class Dialer:
         return target is not None and target.outcome is DialOutcome.FAILED and not is_connected
 
     def settled_instances(self) -> set[str | None]:
-        """List the instances whose answer would tell nothing new."""
+        """List the mDNS instances that need not answer again, since they are connected or no dial failed."""
         return {target.instance for key, target in self._plan.targets.items() if not self._is_unreached(key)}
 
     def unreached_targets(self) -> dict[Key, Target]:
@@ -196,6 +196,7 @@ class Dialer:
         self._admit_neighbour(device, may_be_guest=is_full)
 
     def _admit_neighbour(self, device: DeviceId, *, may_be_guest: bool) -> None:
+        """Add a device to the neighbours. An evicted neighbour is dropped, or stays briefly as a guest."""
         self._arriving_devices.discard(device)
         evicted = self._neighbourhood.connected(self._describe(device))
         if isinstance(evicted, bytes):
@@ -207,9 +208,10 @@ class Dialer:
             self._wake.set()
 
     def on_disconnected(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
-        """Note the end of a connection. The next dial is soon, or later if one side refused the other.
+        """Record the end of a connection. The next dial is soon, or later if one side refused the other.
 
-        A near device that was merely `crowded` is dialled again once no other near one is connected.
+        `crowded` means that the connection was closed as one too many. If that device is near, it is dialled
+        again once no other near device is connected.
         """
         self._neighbourhood.disconnected(device)
         self._surplus_devices.pop(device, None)
@@ -235,19 +237,20 @@ class Dialer:
         self._wake.set()
 
     def address_book(self, key: Key) -> AddressBook:
+        """Return a target's address book, or a new, empty one if the target is unknown."""
         target = self._plan.targets.get(key)
         return AddressBook() if target is None else target.address_book
 
     async def dial_now(self, device: DeviceId) -> None:
-        """Dial a device whatever its pause, also beside a relayed connection."""
+        """Dial a device regardless of its backoff, even if it has a relayed connection."""
         await self._race_addresses(
             Dial(device, self.address_book(device).addresses_to_dial(), device, ""), set()
         )
 
     async def wait_for_dials(self, devices: Collection[DeviceId]) -> None:
-        """Wait until each of these devices is connected or out of reach.
+        """Wait until each of `devices` is connected or has proved unreachable.
 
-        Planned dials count too, since the first one and the one after a lost connection begin after a pause.
+        Planned dials count too, since the first dial and a dial after a lost connection begin after a delay.
         """
         self._awaited_devices.append(devices)
         self._wake.set()

@@ -1,4 +1,4 @@
-"""The pace of the search for peers: steady while the user waits, else ever slower (RFC 6762, 5.2)."""
+"""Timer of the search for peers: steady while the user waits, otherwise backing off (RFC 6762, 5.2)."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ from pknd.base.wakeup import Wakeup
 SEARCH_INTERVAL_SECONDS = 10.0
 USER_WAIT_SECONDS = 600.0
 RECHECK_SECONDS = 4 * SEARCH_INTERVAL_SECONDS
-"""Time for the questions that tell whether a neighbour has left."""
+"""Time that the mDNS queries need to show whether a neighbour has left."""
 _MAX_INTERVAL_SECONDS = 3600.0
 
 
 class DiscoveryTimer:
+    """Timer that repeats the search for peers: often while the user waits, otherwise ever more rarely."""
+
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._waiting_until = clock() + USER_WAIT_SECONDS
@@ -25,12 +27,12 @@ class DiscoveryTimer:
         return self._clock() < self._waiting_until
 
     def renew(self, seconds: float = USER_WAIT_SECONDS) -> None:
-        """Note a sign that the user waits for a peer."""
+        """Search often for the next `seconds`, since the user seems to be waiting for a peer."""
         self._waiting_until = max(self._waiting_until, self._clock() + seconds)
         self.wake.set()
 
     async def run(self, search: Callable[[], None], expects_guests: Callable[[], Awaitable[bool]]) -> None:
-        """Call `search` after each pause, as long as the daemon runs."""
+        """Call `search` after each interval, as long as the daemon runs."""
         interval = SEARCH_INTERVAL_SECONDS
         while True:
             interval = min(2 * interval, _MAX_INTERVAL_SECONDS)

@@ -17,21 +17,21 @@ from pknd.social.people.service import People
 from pknd.storage.store.social.peers import MAX_PEERS
 
 MAX_DEVICES_WITH_AUTHORS = 256
-"""Devices for which the authors of their records are remembered."""
+"""Limit on the devices for which pkn remembers whose records they store."""
 
 
 class KnownDevices:
     """Bounded list of devices with their authors.
 
-    When it is full, the device that was met longest ago goes. Those that `is_protected` go last, so a
-    stranger with ever new keys pushes out only strangers.
+    When it is full, the device that was met longest ago is evicted. Devices for which `is_protected` is true
+    go last, so a stranger who keeps making new keys evicts only strangers.
     """
 
     def __init__(self, limit: int, is_protected: Callable[[DeviceId, AuthorId | None], bool]) -> None:
         self._limit = limit
         self._is_protected = is_protected
         self._authors: dict[DeviceId, AuthorId | None] = {}
-        """The device that was met last comes last."""
+        """Author of each device, ordered by when the device was last met."""
 
     def __iter__(self) -> Iterator[DeviceId]:
         return iter(self._authors)
@@ -66,13 +66,13 @@ class NeighbourCandidates:
         uninformed_members: Callable[[], frozenset[AuthorId]] = frozenset,
     ) -> None:
         self._uninformed_members = uninformed_members
-        """Members of a team that the user is out of, who may not have heard of a removal."""
+        """Members of a team that the user is no longer in, who may not have heard of a removal."""
         self._people = people
         self._sync = sync
         self._network = network
         self._devices = KnownDevices(MAX_PEERS, self._is_protected)
         self._stored_authors: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MAX_DEVICES_WITH_AUTHORS)
-        """Authors whose records a device keeps, as far as it was a neighbour."""
+        """Authors whose records each device stores, as learned while it was a neighbour."""
 
     def devices(self) -> list[DeviceId]:
         return list(self._devices)
@@ -84,7 +84,10 @@ class NeighbourCandidates:
         return self._devices.author_of(DeviceId(key)) if isinstance(key, bytes) else None
 
     def describe(self, device: DeviceId) -> NeighbourCandidate[Key]:
-        """Describe a device to the dialer. It has the records of its author and of common circles."""
+        """Describe a device to the dialer.
+
+        A device is assumed to store the records of its author and of the members of shared circles.
+        """
         author, view = self._devices.author_of(device), self._people.view
         if author is None:
             return NeighbourCandidate(device)
@@ -105,7 +108,7 @@ class NeighbourCandidates:
         )
 
     async def update_stored_authors(self) -> None:
-        """Remember whose records the present neighbours keep, for the next choice."""
+        """Remember whose records the connected neighbours store, for the next choice of neighbours."""
         for device in self._sync.peers():
             authors = self._sync.exchanged_authors(device)
             if authors:

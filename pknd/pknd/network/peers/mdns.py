@@ -42,34 +42,36 @@ BLINDED_BYTES = 8
 _NAME_BYTES = 8
 _HASH_PERSONALISATION = b"pkn mdns id    1"
 MAX_INSTANCES = 1024
-"""Instances remembered: a flood of names costs no more than this."""
+"""Limit on remembered instances, which bounds the cost of a flood of names."""
 _RESOLVE_TIMEOUT_MS = 3000
 _MAX_CONCURRENT_RESOLVES = 16
 _MAX_PENDING_RESOLVES = 256
-"""Instances that wait to be resolved; a flood beyond that is passed over."""
+"""Limit on the instances that wait to be resolved. Further announcements are ignored."""
 _MAX_ADDRESSES = 8
 _MAX_ANNOUNCED_IPV6 = 2
 ECHO_TIMEOUT_SECONDS = 5.0
-"""An announcement that has not come back after so long does not: it is sent three times within a second."""
+"""Time to wait for the daemon's own announcement to come back. It is sent three times within a second."""
 _STOP_TIMEOUT_SECONDS = 1.0
 _WILDCARD_HOSTS = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LINK_LOCAL_PREFIX = "169.254."
 _SELF_ASSIGNED_PREFIXES = (_LINK_LOCAL_PREFIX, "192.0.0.")
-"""A system gives itself these where the network has no IPv4 (RFC 3927, RFC 7335)."""
+"""Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
 _MULTICAST_GROUP, _EMPTY_QUERY = ("224.0.0.251", 5353), bytes(12)
 _TYPE_PTR, _CLASS_IN, _PTR_TTL_SECONDS = 12, 1, 4500
 _MAX_UNANSWERED_QUERIES = 2
-"""An instance has left once it ignores so many questions (RFC 6762, 10.5)."""
+"""An instance counts as having left once it ignores this many queries (RFC 6762, 10.5)."""
 _MAX_OWN_NAMES = 16
-"""Earlier instances of this run, which a router's cache may repeat."""
+"""Number of this run's own instance names to remember, since a router's cache may repeat them."""
 
 Subnet = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 
 @value_class
 class FoundInstance:
-    """An instance on the local network: where it listens, and the blinded id by which those who know its
-    device recognise it."""
+    """An mDNS instance on the local network, with the addresses and port at which it listens.
+
+    Peers that know its device recognise it by `blinded_id`.
+    """
 
     instance: str
     addresses: tuple[str, ...]
@@ -78,17 +80,17 @@ class FoundInstance:
 
 
 def blinded_id(device: DeviceId, instance: str) -> bytes:
-    """The id of a device under one instance name: only who knows the device key recognises it."""
+    """Hash a device's key with an instance name. Only a peer that knows the key can recognise the result."""
     return blake2b(
         device + instance.encode(), digest_size=BLINDED_BYTES, person=_HASH_PERSONALISATION
     ).digest()
 
 
 class LocalDiscovery(RecordUpdateListener):
-    """Announces this daemon and looks for others, on the interfaces that it listens on.
+    """mDNS service that announces this daemon and looks for others, on the interfaces that it listens on.
 
-    `on_found` is called on the event loop for each announcement of another instance, and `on_lost` for each
-    instance that says goodbye or stays silent.
+    `on_found` is called on the event loop for each announcement of another instance. `on_lost` is called for
+    each instance that says goodbye or stays silent.
     """
 
     def __init__(
@@ -138,12 +140,18 @@ class LocalDiscovery(RecordUpdateListener):
         return tuple(self._instances.values())
 
     def probe_denial(self) -> bool:
-        """Try to send as an announcement does. zeroconf keeps its errors to itself."""
+        """Send an empty multicast query, and return whether the system denied it.
+
+        This is needed because zeroconf does not report its errors.
+        """
         self._was_denied = bool(self._external_ipv4) and all(map(_is_multicast_denied, self._external_ipv4))
         return self._was_denied
 
     def is_denied(self) -> bool:
-        """Tell whether the system denies the local network. Without mDNS, only a failed dial asks first."""
+        """Tell whether the system denies pkn access to the local network.
+
+        Without mDNS, nothing is sent until the probe after a failed dial has found a denial.
+        """
         return bool(self._instance_name or self._was_denied) and self.probe_denial()
 
     def alerts(self) -> list[Alert]:
@@ -158,14 +166,16 @@ class LocalDiscovery(RecordUpdateListener):
         return []
 
     def _is_clone(self, instance: FoundInstance) -> bool:
+        """Tell whether an instance has this device's key, but runs at another address or port."""
         if blinded_id(self._device, instance.instance.partition(".")[0]) != instance.blinded_id:
             return False
         return instance.port != self._port or not all(map(_is_own_address, instance.addresses))
 
     def send_query(self, settled_instances: Collection[str | None] = ()) -> None:
-        """Ask who is here, except the `settled_instances` instances.
+        """Send an mDNS query that all instances but `settled_instances` should answer.
 
-        This daemon answers too, by multicast. So a peer that alone can dial hears that the user waits.
+        This daemon answers too, by multicast. So if only the peer can dial, it hears that the user is
+        waiting.
         """
         # zeroconf drops a packet that equals a recent one, even of another sender. So each question gets
         # an id, which its unicast reply repeats (RFC 6762, 6.7).
@@ -187,7 +197,7 @@ class LocalDiscovery(RecordUpdateListener):
             querier.async_send(query)
 
     async def read_interfaces(self, host: str | None) -> list[str]:
-        """Return the addresses that `host` stands for, and note them for the alerts. It sends nothing."""
+        """Return the addresses that `host` stands for, and note them for the alerts. This sends nothing."""
         is_wildcard = host in _WILDCARD_HOSTS
         addresses = await asyncio.to_thread(discovery_addresses) if is_wildcard or host is None else [host]
         self._is_loopback_only = all(map(is_loopback, addresses))
@@ -221,8 +231,9 @@ class LocalDiscovery(RecordUpdateListener):
             self._state = Announcement.NOT_SEEN
 
     async def _start_family(self, interfaces: list[str], announced_addresses: list[str], port: int) -> bool:
-        """Browse on the interfaces of one family, and announce the `announced_addresses` addresses, if
-        any.
+        """Browse on the interfaces of one IP family, and announce `announced_addresses`, if any.
+
+        Return whether that succeeded.
         """
         try:
             # The library would leave its sockets open.
@@ -271,7 +282,7 @@ class LocalDiscovery(RecordUpdateListener):
             self._forget(name)
 
     async def restart(self, host: str | None, port: int, *, announces: bool = True) -> None:
-        """Announce anew, under a new name: after waking, or with other interfaces."""
+        """Announce again under a new name, after waking or after the interfaces have changed."""
         await self.stop()
         await self.start(host, port, announces=announces)
 
@@ -288,7 +299,7 @@ class LocalDiscovery(RecordUpdateListener):
             self._begin_resolving(zeroconf, name)
 
     def async_update_records(self, zc: Zeroconf, now: float, records: list[RecordUpdate]) -> None:
-        """Hear every announcement. The browser tells only of changes."""
+        """Handle every announcement, also a repeated one. zeroconf's browser reports only changes."""
         for record in (update.new for update in records):
             if isinstance(record, DNSPointer) and record.name == SERVICE_TYPE and not record.is_expired(now):
                 self._unanswered_counts.pop(record.alias, None)
@@ -337,12 +348,12 @@ def discovery_addresses() -> list[str]:
 
 
 def has_network() -> bool:
-    """Whether this machine has an address beyond itself."""
+    """Tell whether this machine has an address other than loopback."""
     return not all(map(is_loopback, interface_addresses()))
 
 
 def choose_reachable(*adapters: Sequence[str]) -> list[str]:
-    """Choose the addresses to tell others from those of each adapter; loopback if there is nothing else.
+    """Choose the addresses to announce from each adapter's addresses. Use loopback if there is no other.
 
     A link-local address counts unless its own adapter has another of IPv4 (RFC 3927, 3). So neither
     Wi-Fi nor the bridge of containers hides a direct cable.
@@ -361,8 +372,10 @@ def choose_reachable(*adapters: Sequence[str]) -> list[str]:
 
 
 def interface_ipv6_addresses() -> list[str]:
-    """Some IPv6 addresses at which others may reach this machine: neither loopback nor of one link alone, and
-    few enough to leave room for those of IPv4."""
+    """List some IPv6 addresses at which others may reach this machine, neither loopback nor link-local.
+
+    The list is short, to leave room for IPv4 addresses.
+    """
     return [address for adapter in ifaddr.get_adapters() for address in _ipv6_addresses(adapter)][
         :_MAX_ANNOUNCED_IPV6
     ]
@@ -387,8 +400,11 @@ def _ipv6_addresses(adapter: ifaddr.Adapter) -> list[str]:
 def read_announcement(
     name: str, info: ServiceInfo, *, loopback_only: bool, subnets: Sequence[Subnet] = ()
 ) -> FoundInstance | None:
-    """What an instance says of itself; None where that is no pkn of a known kind, or no address that can be
-    dialled from here. `loopback_only`: this daemon listens on loopback alone."""
+    """Parse an instance's announcement.
+
+    Return None if it is no pkn of a known version, or has no address that this machine can dial.
+    `loopback_only` means that this daemon listens on loopback alone.
+    """
     properties = info.properties
     if properties.get(b"v") != b"1" or info.port is None or not 0 < info.port < 65_536:
         return None
@@ -418,7 +434,10 @@ def read_announcement(
 
 
 def _is_diallable(address: str, *, loopback_only: bool) -> bool:
-    """Nobody sends us to ourselves, or to everybody."""
+    """Tell whether an announced address may be dialled.
+
+    An announcement must not make the daemon dial its own machine or a multicast group.
+    """
     try:
         parsed = ipaddress.ip_address(address)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Watch for sleep and for new addresses of this machine."""
+"""Detection of system sleep and of changes to this machine's addresses."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from pknd.base import log
 from pknd.base.wakeup import Wakeup
 
 POLL_SECONDS = 5.0
-"""A change is acted upon within 15 s: at the next poll, with time to spare for the announcement."""
+"""Time between polls. It leaves time for the announcement within 15 s of a change."""
 _SETTLE_SECONDS = 0.3
-"""Routes and further addresses follow a new address."""
+"""Wait after a reported change, since routes and further addresses follow a new address."""
 SLEEP_THRESHOLD_SECONDS = 10.0
 """Drift of the two clocks between two polls that means sleep, or a clock that was set."""
 
@@ -23,7 +23,7 @@ REASON_SLEPT = "slept"
 
 
 class NetworkState:
-    """Clocks and addresses at the last look. Clocks are in seconds."""
+    """Addresses and clock readings at the last check. The readings are in seconds."""
 
     def __init__(self, addresses: Iterable[str], *, wall: float, monotonic: float) -> None:
         self._addresses = frozenset(addresses)
@@ -33,9 +33,9 @@ class NetworkState:
     def detect_change(
         self, addresses: Iterable[str], *, wall: float, monotonic: float, expected_seconds: float
     ) -> str | None:
-        """Say what has changed since the last look, which should be `expected_seconds` ago; None: nothing."""
+        """Return what has changed since the last check, or None. That should be `expected_seconds` ago."""
         current_addresses = frozenset(addresses)
-        # Linux and macOS stop the monotonic clock during sleep. On other systems this look is late.
+        # Linux and macOS stop the monotonic clock during sleep. On other systems this check is late.
         sleep_seconds = (wall - self._wall_time) - (monotonic - self._monotonic_time)
         late_seconds = monotonic - self._monotonic_time - expected_seconds
         have_addresses_changed = current_addresses != self._addresses
@@ -50,7 +50,7 @@ class NetworkState:
 
 
 class NetworkWatch:
-    """Regular look at clocks and addresses. `on_change` is awaited with the reason of each change."""
+    """Loop that checks the clocks and addresses. `on_change` is awaited with the reason for each change."""
 
     def __init__(
         self,
@@ -72,7 +72,7 @@ class NetworkWatch:
         self._wake = Wakeup()
 
     async def run(self) -> None:
-        """Look at each poll, and when the system reports a change, as long as the daemon runs."""
+        """Check at each poll, and when the system reports a change, as long as the daemon runs."""
         loop = asyncio.get_running_loop()
         with ExitStack() as stack:
             if event_socket := self._open_event_socket():
@@ -106,7 +106,7 @@ class NetworkWatch:
         try:
             self._last_addresses = await asyncio.to_thread(self._list_addresses)
         except OSError as error:
-            # As on a network that is being set up: the next look will tell.
+            # This happens on a network that is being set up. The next check tries again.
             log.event("network.addresses_unknown", LogLevel.DEBUG, error=str(error))
             asyncio.get_running_loop().call_later(self._poll_seconds, self._wake.set)
         return self._last_addresses

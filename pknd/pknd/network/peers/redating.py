@@ -1,4 +1,4 @@
-"""Watch for the user's records from the future, which are repaired once a peer confirms the clock."""
+"""Repair of the user's records that are dated in the future, once a peer confirms the clock."""
 
 from __future__ import annotations
 
@@ -50,6 +50,8 @@ _KIND_LABELS = {
 
 
 class DateRepairer:
+    """Loop that writes the user's future-dated records again with the right date, and alerts about them."""
+
     def __init__(self, env: Environment, people: People, clocks: ClockMonitor, sync: Sync) -> None:
         self._env, self._people, self._clocks, self._sync = env, people, clocks, sync
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
@@ -75,7 +77,10 @@ class DateRepairer:
                     await self._repair_items()
 
     async def alerts(self) -> list[Alert]:
-        """Name the clocks that disagree, and the changes that peers refuse. Their clocks count for that."""
+        """List alerts for clocks that disagree, and for changes that peers refuse as dated ahead.
+
+        The dates are judged by the peers' clocks.
+        """
         env, view = self._env, self._people.view
         clock_offset_ms, witnesses = self._clocks.offset_ms() or 0, self._clocks.agreeing_devices()
         now = env.now() - clock_offset_ms
@@ -105,7 +110,7 @@ class DateRepairer:
         return self._clocks.alerts() + await env.store.read(work)
 
     def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
-        """Name the people whose release refuses a record that only the author key could sign again."""
+        """Alert about people whose older release refuses a record that only the author key can sign again."""
         view, removal_query = (
             self._people.view,
             "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?",
@@ -123,7 +128,10 @@ class DateRepairer:
         return [Alert("dated-ahead", text, "ask them to update pkn")] if outdated_people else []
 
     async def _may_repair(self) -> bool:
-        """A clock that is behind makes all records look like ones from the future, so it needs a witness."""
+        """Tell whether a peer confirms this clock, and the store is not paused.
+
+        A clock that is behind makes all records look future-dated, so it needs a witness.
+        """
         env, witnesses = self._env, self._clocks.agreeing_devices()
         if not witnesses or env.store.pause.is_active:
             return False
@@ -156,7 +164,7 @@ class DateRepairer:
         try:
             self._sync.announce(await self._env.store.write(repair))
         except (IneffectiveCopy, RecordError, BadEncoding, DiskFull):
-            # The alert goes on naming it.
+            # The alert goes on naming the record that was not repaired.
             return False
         return True
 
@@ -164,7 +172,8 @@ class DateRepairer:
 def _is_clock_confirmed(db: sqlite3.Connection, witnesses: Mapping[DeviceId, AuthorId], now: int) -> bool:
     """Tell whether a device that agrees with this clock shows no sign of being behind too.
 
-    Two slow clocks see its whole history lie ahead. Two that were fast leave a short, distant stretch.
+    If both clocks are slow, that device's whole history lies in the future. If both were once fast, only a
+    short, distant stretch of it does.
     """
     query = "SELECT min(time), max(time) FROM record WHERE author = ? AND time > ? AND signer = ?"
     latest_allowed = now + REFUSED_AHEAD_MS

@@ -1,4 +1,4 @@
-"""Peers for the control API, and what the store remembers of them."""
+"""Directory of peers for the control API, and upkeep of the store's rows about them."""
 
 from __future__ import annotations
 
@@ -103,11 +103,12 @@ class PeerDirectory:
         return tuple(join_address(host, self._network.port) for host in hosts)
 
     async def list_peers(self) -> Peers:
+        """List the peers for the user, and search more often since the user may be waiting for one."""
         self._discovery_timer.renew()
         return await self.network_status()
 
     async def network_status(self) -> Peers:
-        """List the peers for a health check, which is no sign that the user waits."""
+        """List the peers for a health check. Unlike `list_peers`, this does not speed up the search."""
         known_peers, unreached, alerts = (
             await self._read_peers(),
             self._unreached_peers(),
@@ -128,7 +129,11 @@ class PeerDirectory:
         )
 
     async def alerts(self) -> list[Alert]:
-        """List what keeps peers apart now. Only a friend or colleague behind a barrier is a fault."""
+        """List alerts about what now prevents connections to peers.
+
+        An unreached neighbour is a fault only if it is a friend or colleague that seems blocked, as by a
+        firewall.
+        """
         alerts, unreached = self._own_alerts(), self._unreached_peers()
         if alerts or not unreached:
             return alerts
@@ -240,9 +245,9 @@ class PeerDirectory:
     async def remember_manual_peer(
         self, connection: Connection, address: tuple[str, int] | None = None
     ) -> None:
-        """Remember a device that answered at an address from the user.
+        """Remember a device that answered at an address that the user gave.
 
-        The connection that stays may be one that the device opened. Then only `address` names the place.
+        The surviving connection may be one that the device opened. Then only `address` says where it listens.
         """
         if address is not None or (connection.outbound and connection.route.kind is RouteKind.DIALLED):
             self._dialer.found_by[connection.peer.device] = "manual"
@@ -250,7 +255,10 @@ class PeerDirectory:
         await self.remember_connection(connection)
 
     async def remember_inviter(self, connection: Connection, addresses: Iterable[Address]) -> None:
-        """Keep all addresses of an invitation, unless a dial would show what the setting reach hides."""
+        """Remember the device that answered an invitation, with all of the invitation's addresses.
+
+        The addresses are left out if dialling them would reveal what the setting reach hides.
+        """
         device, is_dialled = connection.peer.device, connection.route.kind is RouteKind.DIALLED
         if is_dialled and connection.outbound:
             self._dialer.found_by.setdefault(device, "manual")
@@ -267,7 +275,8 @@ class PeerDirectory:
     ) -> None:
         """Move an invitation's address to the colleague's device that answers there.
 
-        With a stranger there it stays, since a server that starts without its volume is one for a while.
+        The address stays if a stranger answers, since a server that starts without its volume is a stranger
+        for a while.
         """
         author = await self._env.store.read(lambda db: author_of(db, actual_device))
         view = self._people.view
@@ -287,7 +296,7 @@ class PeerDirectory:
         await self._env.store.write(work)
 
     async def load_saved_peers(self) -> None:
-        """Dial the devices of earlier runs again. Their public addresses count only if reach is direct."""
+        """Give the dialer the devices of earlier runs. Public addresses count only if reach is direct."""
         rows = await self._env.store.read(peers)
         is_direct = self._config.config.reach == "direct"
         for row in reversed(rows):  # the devices met last come first
@@ -341,7 +350,7 @@ class PeerDirectory:
         await self._env.store.write(work)
 
     async def on_disconnected(self, connection: Connection) -> None:
-        """Note the end of a connection."""
+        """Store the time, round-trip time and traffic of a connection that has ended."""
         now = self._env.now()
 
         def work(db: sqlite3.Connection) -> None:
@@ -496,7 +505,7 @@ def _to_peer_addresses(book: AddressBook) -> tuple[PeerAddress, ...]:
 
 
 def fetching_status(progress: Progress) -> Fetching | None:
-    """Return how many missing records have come; None if none is missing."""
+    """Return how many of the missing records have been received, or None if none is missing."""
     return Fetching(progress.come, progress.known) if progress.known else None
 
 

@@ -14,7 +14,7 @@ from pknd.network.port_mapping.router import LEASE_SECONDS, Lease, MappingRefuse
 SERVER_PORT = 5351
 NONCE_BYTES = 12
 _REPLY_TIMEOUTS_SECONDS = (0.25, 0.5, 1.0)
-"""After each try. The RFCs allow for a minute, but a router that is one hop away answers at once or never."""
+"""Timeout of each try. The RFCs allow a minute, but a router one hop away answers at once or never."""
 _MAX_REPLY_BYTES = 1100
 _REPLY_FLAG = 0x80
 _UNSUPPORTED_VERSION = 1

@@ -1,4 +1,4 @@
-"""Keeper of the daemon's open port on the home router."""
+"""Port mapping that keeps the daemon's port open on the home router."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.people import devices_of
 
 MAX_RENEWAL_SECONDS = 600.0
-"""Between two requests, whatever the answer was. A router that restarts forgets its leases."""
+"""Longest time between two requests, whatever the answer was. A restarted router forgets its leases."""
 _MIN_RENEWAL_SECONDS = 30.0
 _CLOSE_TIMEOUT_SECONDS = 1.0
-"""The daemon's end waits no longer for the router."""
+"""Longest time that the daemon waits for the router to close the port, as when it stops."""
 _FIRST_ANSWER_SECONDS = 8.0
-"""An invitation waits no longer for the router. All three protocols are tried in this time."""
+"""Longest time that an invitation waits for the router. All three protocols are tried in this time."""
 
 PROBLEM_NOT_ASKED = Notice(
     "the router is asked for a port once you invite or trust somebody, or are in a team",
@@ -49,10 +49,10 @@ PROBLEM_SECOND_ROUTER = Notice(
 
 
 class PortMapper:
-    """Opens the port that `port` gives, renews it, and closes it in the end.
+    """Service that opens the daemon's port on the router, renews the lease, and closes the port at the end.
 
-    `problem` says why no port is open. It is None also where none is needed or wanted. `is_needed`
-    decides while the user has not set `open_port`.
+    `problem` says why no port is open. It is also None if no port is needed or wanted. `is_needed` decides
+    that while the user has not set `open_port`.
     """
 
     def __init__(
@@ -102,19 +102,19 @@ class PortMapper:
         )
 
     async def alerts(self) -> list[Alert]:
-        """Tell of a port that the user has not asked for."""
+        """Return an alert if a port is open that the user has not asked for."""
         is_set_by_user = await self._is_set_by_user()
         return [] if self.notice is None or is_set_by_user else [Alert("port-open", self.notice)]
 
     async def recheck_need(self) -> None:
-        """People, circles or invitations have changed."""
+        """Check whether the port is needed, after people, circles or invitations have changed."""
         if await self._should_open() != self._was_needed:
             self._answered.clear()
             self.refresh()
 
     @contextlib.asynccontextmanager
     async def open_for_invitation(self) -> AsyncIterator[None]:
-        """Have the port open while an invitation is made, so that it can carry the outer address."""
+        """Keep the port open while an invitation is made, so that it can carry the external address."""
         self._pending_invitations += 1
         try:
             await self.recheck_need()
@@ -184,7 +184,7 @@ class PortMapper:
         self._mapping, self.problem = None, problem
 
     async def _find_route(self) -> RouterAddresses | None:
-        """Find the route whose router is to be asked, if any is."""
+        """Find the route to the router, or return None if the settings or the network rule out a mapping."""
         settings = self._config.config
         host = None if settings.listen.host is None else ip_address(settings.listen.host)
         if not settings.open_port or settings.reach != "direct" or (host is not None and host.is_loopback):

@@ -1,4 +1,4 @@
-"""The router of the local network, and what all three protocols ask of it."""
+"""The local network's router, and the types that the PCP, NAT-PMP and UPnP clients share."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class MappingRefused(Exception):
 
 
 class NoExternalAddress(MappingRefused):
-    """miniupnpd names no address where its own is a private one."""
+    """The router names no external address. miniupnpd does this if its own address is private."""
 
 
 @value_class
@@ -34,7 +34,7 @@ class RouterAddresses:
 
 @value_class
 class Lease:
-    """An open port on the router's outer side."""
+    """An open port at the router's external address, and how long it stays open."""
 
     host: str
     port: int
@@ -42,19 +42,22 @@ class Lease:
 
 
 class MappingClient(Protocol):
-    """One protocol for one local TCP port. Methods raise NoAnswer and Refused."""
+    """Client of one port mapping protocol, for one local TCP port.
+
+    Its methods raise `NoAnswer` and `MappingRefused`.
+    """
 
     name: str
 
     async def open(self, preferred_port: int) -> Lease:
-        """Open the port, or renew its lease. The router may give another outer port."""
+        """Open the port, or renew its lease. The router may assign another external port."""
         ...
 
     async def close(self, lease: Lease) -> None: ...
 
 
 def default_route() -> RouterAddresses | None:
-    """Find the way to the internet; None without one. Blocks."""
+    """Find the addresses of the route to the internet, or return None if there is none. This call blocks."""
     try:
         router = system.gateway()
         if router is None:

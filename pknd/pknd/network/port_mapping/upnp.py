@@ -30,12 +30,12 @@ _GATEWAY_DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """Devices of version 2 answer to this as well."""
 _MAX_SEARCHES, _SEARCH_SECONDS = 3, 1
 _TIMEOUT_SECONDS = 20.0
-"""For all requests together. Small routers take a second for each of their descriptions."""
+"""Timeout for all requests together. Small routers take a second for each of their descriptions."""
 _MAX_RESPONSE_BYTES = 256 * 1024
 """A description has some 20 KiB."""
 _ERROR_PORT_TAKEN, _ERROR_ONLY_PERMANENT = 718, 725
 _MAX_TRIES = 8
-"""Other machines of the household may have the same port, and then the next ones."""
+"""Limit on the ports to try. Other machines of the household may have the same port and the next ones."""
 
 # The library logs a network that has gone as an error. That is normal on a laptop, and ends in NoAnswer.
 logging.getLogger("async_upnp_client.ssdp").setLevel(logging.CRITICAL)
@@ -87,7 +87,7 @@ class UpnpClient:
         raise MappingRefused("no port is free")
 
     async def _find_active_service(self) -> tuple[UpnpService, str]:
-        """Find the connection that is up, with its outer address. Routers list unused ones too."""
+        """Find the active connection's service, with its external address. Routers list unused ones too."""
         factory = UpnpFactory(RouterRequester(self._route.router), non_strict=True)
         device = await factory.async_create_device(await self._find_description_url())
         for service in device.all_services:
@@ -126,7 +126,10 @@ class UpnpClient:
 
 
 class RouterRequester(UpnpRequester):
-    """HTTP for the library. Its own would follow any address in a description, and read any length."""
+    """HTTP client for the UPnP library, limited to the router's address and to short responses.
+
+    The library's own client would follow any address in a description, and read any length.
+    """
 
     def __init__(self, router: str) -> None:
         self._router = router
@@ -157,6 +160,7 @@ def _mapping_arguments(port: int) -> dict[str, object]:
 
 @contextlib.asynccontextmanager
 async def _translate_errors() -> AsyncIterator[None]:
+    """Limit the time of a block of UPnP calls, and turn their errors into `MappingRefused` or `NoAnswer`."""
     try:
         async with asyncio.timeout(_TIMEOUT_SECONDS):
             yield

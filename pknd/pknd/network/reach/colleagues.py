@@ -16,15 +16,15 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
 _MAX_ACCEPTED_ADDRESSES = 2 * m.MAX_COLLEAGUES
-"""Addresses that one person may name in a run. This bounds the dials that a liar can aim at others."""
+"""Limit on the addresses that one person may name in a run. It bounds the dials that a liar can cause."""
 _SECONDS_PER_MEMBER, _MAX_COUNTED_MEMBERS = 1.0, 60
-"""The pause before the next new colleague is a turn for each member, so a crowd does not meet all at once."""
+"""The delay before dialling the next colleague grows with the team, so a crowd does not all dial at once."""
 _ENOUGH_COLLEAGUES = 8
-"""With so many connected colleagues the other addresses stay in reserve. Each connection costs idle CPU."""
+"""With this many connected colleagues, further addresses stay in reserve. Each connection costs idle CPU."""
 
 
 class ColleagueAddresses:
-    """Tells members of a circle where the others listen, and has the dialer try what they tell."""
+    """Exchange of addresses among the members of a circle. Received addresses go to the dialer."""
 
     def __init__(
         self,
@@ -57,11 +57,12 @@ class ColleagueAddresses:
         return is_direct and bool(self._shared_circles(connection))
 
     def _shared_circles(self, connection: Connection) -> list[frozenset[AuthorId]]:
+        """List the set of people of each circle that the user shares with a peer."""
         circles = (circle.people for circle in self._people.view.circles.values())
         return [people for people in circles if connection.peer.author in people]
 
     def on_message(self, connection: Connection, message: m.Seek | m.Present) -> None:
-        """Keep a peer's message, which may come before the news of a new member."""
+        """Keep a peer's message for later, since it may arrive before the news of a new member."""
         if isinstance(message, m.Seek):
             self._listing_consents[connection] = message.listed
         else:
@@ -74,7 +75,7 @@ class ColleagueAddresses:
         self._accept_addresses(connection, self._reports.pop(connection, m.Present()))
 
     def process_messages(self) -> None:
-        """Act on the last messages: note the named colleagues, and list the connected ones who agree."""
+        """Queue the colleagues that peers last named, and list the connected colleagues who consent."""
         for connection, report in self._reports.items():
             self._accept_addresses(connection, report)
         for connection, has_consented in self._listing_consents.items():
@@ -119,7 +120,10 @@ class ColleagueAddresses:
         return self._delay_started_at + delay - now
 
     def addresses_for(self, connection: Connection) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
-        """Choose addresses for a peer. Each connection gets other ones, so no member is dialled by all."""
+        """Choose colleagues' addresses for a peer.
+
+        Each connection gets a different selection, so that no member is dialled by all.
+        """
         if not self._listing_consents.get(connection):
             return ()
         colleagues = self._filter_shareable(connection, tuple(self._memory.shareable_addresses.items()))

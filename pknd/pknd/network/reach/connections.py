@@ -1,4 +1,4 @@
-"""Further connections to a connected peer, and through it: for blocks, and as the two halves of a pipe."""
+"""Further sockets to a connected peer, or through it: for blocks, and as the two halves of a pipe."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from pknd.network.reach.requests import Declined, RequestLimiter
 from pknd.network.reach.sockets import connect, send_ticket
 
 MAX_INTRODUCERS = 3
-"""Friends who are asked for one connection."""
+"""Limit on the friends who are asked to arrange one connection."""
 _LOCAL_TIMEOUT_SECONDS = 1.5
-"""A listener on the local network that is silent for so long is behind a firewall."""
+"""Timeout on the local network. A listener there that stays silent this long is behind a firewall."""
 
 
 class SocketOpener:
@@ -41,7 +41,7 @@ class SocketOpener:
         self._tasks = tasks
 
     async def open_for_blocks(self, connection: Connection) -> socket.socket:
-        """Open a connection the way that the peer is connected, or else through a friend."""
+        """Open a socket for blocks, by the same route as the peer's connection or else through a friend."""
         problem: OSError = Declined()
         if not connection.is_relayed:
             try:
@@ -65,7 +65,10 @@ class SocketOpener:
         return await self._network.dial_over(await self._open_pipe(friend, request), route)
 
     def answer_come(self, connection: Connection, request: m.Come) -> m.Arranged:
-        """Agree to bring a ticket to the peer, and to be the server on that connection."""
+        """Grant a `Come` request: open a socket to the peer, send the ticket, and act as the server on it.
+
+        Raises `Declined` if the peer may not ask for this.
+        """
         if request.caller is None:
             # This dials only what this side has dialled before, so a stranger may ask for it too.
             is_allowed = connection.outbound and connection.route.kind is RouteKind.DIALLED
@@ -92,6 +95,7 @@ class SocketOpener:
         return await send_ticket(await self._open_extra_socket(friend), ticket)
 
     async def _open_extra_socket(self, connection: Connection) -> socket.socket:
+        """Open another socket to a directly connected peer, by the route that suits its connection."""
         if connection.route.kind is RouteKind.PUNCHED:
             return await self._direct.punch_extra_socket(connection)
         if connection.route.tunnel is not None:

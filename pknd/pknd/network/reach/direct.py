@@ -1,4 +1,4 @@
-"""Direct connections: two sides exchange offers, then dial and punch at the addresses in them."""
+"""Direct connections: two sides exchange offers of addresses, then dial them and punch through routers."""
 
 from __future__ import annotations
 
@@ -31,21 +31,24 @@ from pknd.network.reach.sockets import (
 )
 
 RELAY_FALLBACK_SECONDS = 0.25
-"""Without a direct connection so long after the exchange of offers, the pipe is begun beside it."""
+"""Time after the exchange of offers at which a pipe is tried too, unless a direct socket is open."""
 OFFER_BURST, OFFER_RATE = 32, 0.1
-"""Offers from one person that are acted upon. This bounds the packets that a liar can aim at others."""
+"""Rate limit on one person's offers. It bounds the packets that a liar can aim at others."""
 CALLER_BURST, CALLER_RATE = 8, 0.05
-"""The share of one caller in the offers of an introducer."""
+"""Rate limit on one caller's share of the offers that an introducer passes on."""
 _HEAD_START_SECONDS = 0.02
-"""For the better of two ways: the local network before the internet, a listener before a punch."""
+"""Head start of the better route: the local network before the internet, a listener before a punch."""
 _CALL_BACK_SECONDS = 0.1
-"""The called side dials so much later, so that two connections seldom come about."""
+"""Delay before the called side dials too, so that two connections seldom result."""
 
 _Attempt = tuple[RouteKind, Callable[[], Awaitable[socket.socket]]]
 
 
 class DirectConnector:
-    """Both sides of a meeting. The caller is the TLS client on a punched connection."""
+    """Maker of direct connections, as caller or as called side.
+
+    The caller is the TLS client on a punched connection.
+    """
 
     def __init__(
         self,
@@ -78,9 +81,9 @@ class DirectConnector:
         punching: bool,
         on_slow: Callable[[], None] = lambda: None,
     ) -> None:
-        """Try for a direct connection, through an introducer or over a relayed connection to the device.
+        """Try to connect directly, arranged through an introducer or over a relayed connection.
 
-        `on_slow` is called if none has begun after `RELAY_FALLBACK_SECONDS`. Raises OSError.
+        `on_slow` is called if no socket is open after `RELAY_FALLBACK_SECONDS`. Raises OSError.
         """
         is_peer_itself, interfaces = connection.peer.device == contact.device, self._addresses.interfaces
         self._check_consent(connection, None if is_peer_itself else contact)
@@ -110,7 +113,7 @@ class DirectConnector:
             self._memory.record_punch(contact.device, worked=self.is_direct(contact.device))
 
     async def punch_extra_socket(self, connection: Connection) -> socket.socket:
-        """Punch a further connection beside a punched one; raises OSError."""
+        """Punch a further socket to a peer whose connection was punched. Raises OSError."""
         with reserve_port() as reserved:
             own_offer = self._addresses.make_offer(reserved.getsockname()[1], include_local=False)
             peer_offer = (await self._requests.ask(connection, m.Meet(own_offer))).offer
@@ -119,7 +122,10 @@ class DirectConnector:
             )
 
     def answer_offer(self, connection: Connection, request: m.Meet) -> m.Arranged:
-        """Answer an offer with one's own, and begin when the caller has it; raises Declined."""
+        """Answer an offer with this machine's own, and start connecting once the caller has it.
+
+        Raises `Declined`.
+        """
         self._check_consent(connection, request.caller)
         contact, is_peer_itself = request.caller or contact_of(connection.peer), request.caller is None
         with contextlib.ExitStack() as stack:
@@ -206,7 +212,7 @@ class DirectConnector:
     async def _race_attempts(
         self, contact: m.Contact, openings: Iterable[_Attempt], on_opened: Callable[[], None] = lambda: None
     ) -> None:
-        """Open all ways at once, and shake hands over one after the other until the device answers."""
+        """Open all sockets at once, and try the handshake on each in turn until the device answers."""
         handshake_lock = asyncio.Lock()
 
         async def attempt(way: RouteKind, open_socket: Callable[[], Awaitable[socket.socket]]) -> None:

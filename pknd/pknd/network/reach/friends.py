@@ -1,4 +1,4 @@
-"""The user's consent: whom this machine wants to meet, through whom, and what those have reported."""
+"""The user's consent to introductions: whom to meet, through which peers, and those peers' reports."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
 
 _USED_INVITATION_MS = 24 * 3_600_000
-"""A used invitation stays registered for so long, since its guest may have missed the answer."""
+"""Time that a used invitation stays registered, since its guest may have missed the answer."""
 
 
 class Friends:
@@ -31,15 +31,15 @@ class Friends:
         self._people = people
         self._memory = memory
         self._invitation_handles: dict[bytes, tuple[int, str | None]] = {}
-        """Own invitations, until when (ms) each admits a guest, and into which circle."""
+        """For each own invitation's handle, until when (ms) it admits a guest, and into which circle."""
         self._wanted_cache: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
         self._lookup_hashes: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
-        """The people sought at each peer, and their hashes. Each event asks for those of all peers."""
+        """Cache of the people to look up at each peer, and their hashes. Each event needs all of them."""
 
     @property
     def allows_direct(self) -> bool:
-        """Whether this machine tells and tries addresses. One that listens on loopback wants no callers."""
+        """Whether this machine shares and dials addresses. A machine that listens on loopback does not."""
         return self._config.config.reach == "direct" and not self._listens_locally
 
     @property
@@ -51,7 +51,7 @@ class Friends:
         return self.allows_direct or self._config.config.reach == "relayed"
 
     async def read_invitations(self) -> None:
-        """Find the invitations that introducers have to know, and the guests who came by them."""
+        """Load the invitations that introducers have to know, and note the guests who joined by them."""
         handles = {}
         for invitation in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
             # A guest may know a friend whom the invitation does not name. A new machine knows nobody.
@@ -106,7 +106,7 @@ class Friends:
         return bool(self._introducible_contacts(connection, {contact}))
 
     def _introducible_contacts(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
-        """Select the devices that a peer may bring. A stolen one must not learn this machine's address."""
+        """Select the devices that a peer may introduce. A stolen device must not learn this address."""
         wanted, removed = self.wanted_through(connection), self._people.view.removed_devices
         return [
             contact
@@ -118,7 +118,7 @@ class Friends:
         return self.trusts(connection) or connection.peer.author in self._people.view.members(circle or "")
 
     def handles_for(self, connection: Connection) -> tuple[bytes, ...]:
-        """List the invitations whose guests a peer may bring."""
+        """List the handles of the invitations whose guests a peer may introduce."""
         if connection.is_relayed or not self.allows_introductions:
             return ()
         now = self._env.now()
@@ -129,7 +129,7 @@ class Friends:
         )[-m.MAX_GUESTS :]
 
     def seek_message_for(self, connection: Connection) -> m.Seek:
-        """Say what this machine asks of a peer."""
+        """Build the `Seek` message that asks a peer for the people and guests whom it may introduce."""
         wanted, transcript = self.wanted_through(connection), connection.peer.transcript
         if connection not in self._lookup_hashes or self._lookup_hashes[connection][0] != wanted:
             self._lookup_hashes[connection] = (
@@ -152,7 +152,7 @@ class Friends:
         self._lookup_hashes.pop(connection, None)
 
     def reports(self) -> list[tuple[Connection, m.Present]]:
-        """List what introducers have last said, helpers first and then the nearest."""
+        """List each introducer's last `Present` message, helpers first and then by round-trip time."""
         accepted = [
             (connection, report)
             for connection, report in self._reports.items()

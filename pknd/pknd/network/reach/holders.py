@@ -1,4 +1,4 @@
-"""Connections to certain members, such as the holders of a file. In a large circle few are neighbours."""
+"""Connections to particular members, such as those who store a file. In a large circle few are neighbours."""
 
 from __future__ import annotations
 

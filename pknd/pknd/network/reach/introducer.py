@@ -1,4 +1,4 @@
-"""The friend in the middle: tells who is present, passes offers on, and grants pipes."""
+"""The introducer's side of NAT traversal: it reports who is connected, forwards offers, and grants pipes."""
 
 from __future__ import annotations
 
@@ -22,11 +22,13 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
 PAIR_BURST, PAIR_RATE = 16, 0.5
-"""Requests of one person that are passed on to one device: a quarter of all that may be sent there."""
+"""Rate limit on one person's requests to one device: a quarter of all that may be sent there."""
 
 
 @value_class
 class _SeekRequest:
+    """A peer's last `Seek` message: hashes of the people and guests to meet, and its invitation handles."""
+
     people: frozenset[bytes]
     guests: frozenset[bytes]
     handles: tuple[bytes, ...]
@@ -57,7 +59,7 @@ class Introducer:
         self._pair_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
     def on_seek(self, connection: Connection, seek: m.Seek) -> None:
-        """Keep what a peer seeks, also that of a stranger whom the user may trust later."""
+        """Remember whom a peer wants to meet. This includes strangers, whom the user may trust later."""
         if not connection.is_relayed:
             self._seek_requests[connection] = _SeekRequest(
                 frozenset(seek.people), frozenset(seek.guests), seek.handles
@@ -67,7 +69,7 @@ class Introducer:
         self._seek_requests.pop(connection, None)
 
     def present_message_for(self, connection: Connection) -> m.Present:
-        """Say whom a peer can meet through this machine now."""
+        """Build the `Present` message that says whom a peer can meet through this machine now."""
         if connection not in self._seek_requests:
             return m.Present()
         contacts = tuple(
@@ -90,7 +92,7 @@ class Introducer:
         )
 
     async def introduce(self, connection: Connection, request: m.Introduce) -> m.Arranged:
-        """Pass an offer on, and return the other side's; raises Declined."""
+        """Forward an offer to a device, and return that device's offer. Raises `Declined`."""
         other = self._network.connections.get(request.device)
         if other is None or not self._may_meet(connection, other):
             raise Declined
@@ -151,6 +153,7 @@ class Introducer:
         raise Declined
 
     def _is_served(self, connection: Connection) -> bool:
+        """Tell whether this machine introduces and relays for a peer: the user, a friend or a colleague."""
         if (connection.peer.author, connection.peer.device) in self._people.view.removed_devices:
             return False
         view = self._people.view

@@ -35,14 +35,14 @@ from pknd.storage.environment import Environment
 DIALER_HEAD_START_SECONDS = 0.5
 """Head start of the dialer, for a device on the local network or at an address that worked before."""
 SECOND_CALLER_SECONDS = 3.0
-"""Both sides learn of each other at once. The one with the greater key waits for the other's call."""
+"""Time that the side with the greater key waits for the other's call, as both learn of each other at once."""
 UPGRADE_BACKOFF_SECONDS = (15.0, 60.0, 300.0, 900.0)
-"""Pauses between tries to replace a relayed connection; the last one repeats."""
+"""Delays between attempts to replace a relayed connection with a direct one. The last delay repeats."""
 
 
 @dataclass(slots=True)
 class _MeetingPlan:
-    """Next try for one device. `due_at` is in monotonic seconds."""
+    """Schedule of the next attempt to meet one device. `due_at` is in monotonic seconds."""
 
     due_at: float
     failures: int = 0
@@ -54,7 +54,10 @@ class _MeetingPlan:
 
 @dataclass(slots=True)
 class MeetingScheduler:
-    """`wake` asks for another call of `start_due_meetings`."""
+    """Scheduler of meetings, which are attempts to connect to a device through a common friend.
+
+    `wake` asks for another call of `start_due_meetings`.
+    """
 
     env: Environment
     people: CurrentView
@@ -69,7 +72,7 @@ class MeetingScheduler:
     _plans: dict[m.Contact, _MeetingPlan] = field(default_factory=dict)
 
     def start_due_meetings(self) -> float | None:
-        """Begin the tries that are due, and return the seconds until the next one."""
+        """Start the attempts that are due, and return the seconds until the next one."""
         now, present, connections = (
             self.env.monotonic(),
             self.friends.present_contacts(),
@@ -110,14 +113,17 @@ class MeetingScheduler:
         return min(delays, default=None)
 
     async def meet_now(self, contact: m.Contact, friend: Connection | None) -> None:
-        """Meet a device even if there are enough neighbours. A friend may have it, yet not list it."""
+        """Meet a device even if there are enough neighbours.
+
+        `friend` is asked if no introducer lists the device, since it may be connected to the device anyway.
+        """
         introducers = self.friends.present_contacts().get(contact, [])
         if not introducers and friend is not None and self.friends.may_introduce(friend, contact):
             introducers = [friend]
         await self._meet(contact, _MeetingPlan(0, introducers=introducers))
 
     def on_disconnected(self, connection: Connection) -> None:
-        """Note the end of a connection. One that was refused or short is not repeated at once."""
+        """Schedule the next meeting after a connection has ended. Back off if it was refused or short."""
         plan, now = self._plans.get(contact_of(connection.peer)), self.env.monotonic()
         if plan is None:
             return

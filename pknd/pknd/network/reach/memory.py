@@ -1,4 +1,4 @@
-"""Facts about ways to friends that outlast a restart."""
+"""Facts about how to reach friends, saved across restarts."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.settings import PEER_REACHABILITY
 
 PUNCH_BACKOFF_MS = 24 * 3_600_000
-"""Routers are seldom replaced, but laptops move."""
+"""Time that a failed punch is remembered. Routers are seldom replaced, but laptops move."""
 _MAX_ENTRIES = 256
 
 
 class ReachMemory:
-    """Devices that could not be punched, people who met through an introducer, addresses of colleagues."""
+    """Saved facts for NAT traversal: failed punches, introduced people, and addresses of colleagues."""
 
     def __init__(self, env: Environment) -> None:
         self.guests: list[AuthorId] = []
@@ -26,7 +26,7 @@ class ReachMemory:
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
         """People whose invitation the user accepted, each with one of its introducers."""
         self.shareable_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
-        """Colleagues who let this machine name their address to others."""
+        """Addresses of the colleagues who let this machine share them with others."""
         self.received_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Addresses that colleagues have named."""
         self._failed_punches: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
@@ -48,7 +48,7 @@ class ReachMemory:
         )
 
     async def save(self) -> None:
-        """Write what has changed."""
+        """Write the facts to the store if they have changed."""
         if self._saved is not None and (encoded := self._encode()) != self._saved:
             # The write happens even if this call is cancelled.
             self._saved = {}
@@ -83,7 +83,7 @@ class ReachMemory:
 
 
 def save_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
-    """Add to `ReachMemory.inviters` before the daemon starts."""
+    """Add an inviter and their introducer to the stored `ReachMemory.inviters`, before the daemon starts."""
     facts = PEER_REACHABILITY.get(db) or {}
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
     PEER_REACHABILITY.put(db, facts)

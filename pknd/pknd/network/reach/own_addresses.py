@@ -37,7 +37,7 @@ class OwnAddresses:
         self._mapper = mapper
 
     async def read_interfaces(self) -> None:
-        """Look at the interfaces that the daemon listens on."""
+        """Read the addresses of the interfaces that the daemon listens on."""
         ips = [ip for adapter in await asyncio.to_thread(ifaddr.get_adapters) for ip in adapter.ips]
         prefixes = {ip.ip if isinstance(ip.ip, str) else ip.ip[0]: ip.network_prefix for ip in ips}
         hosts = [host for host in prefixes if self._bound_host in (None, host) and not is_loopback(host)]
@@ -72,7 +72,7 @@ class OwnAddresses:
         return () if listener is None else (listener,)
 
     def make_offer(self, port: int, *, include_local: bool) -> m.Offer:
-        """Make an offer to punch from a port. `include_local` adds the addresses on the local network."""
+        """Build an offer to punch from `port`. `include_local` adds the addresses on the local network."""
         hosts = tuple(host for host in (self.public_ipv4(), self.public_ipv6) if host is not None)
         # The user may have forwarded the port by hand, so the router's address is worth a try.
         guessed_hosts = [*hosts, *(str(interface.ip) for interface in self.interfaces if include_local)]

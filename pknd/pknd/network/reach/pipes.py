@@ -1,4 +1,4 @@
-"""Pipes: two connections joined by this machine, within limits on their number and their bytes."""
+"""Pipes, which relay bytes between two peers' sockets, within limits on their number and their traffic."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 
 MAX_GUEST_PIPES = 4
-"""For one guest or invitation: the channel, and blocks."""
+"""Limit on the pipes of one guest or invitation, which carry its channel and its blocks."""
 IDLE_TIMEOUT_SECONDS = 120.0
-"""A channel has a ping every 30 seconds."""
+"""Time after which a silent pipe is closed. A channel has a ping every 30 seconds."""
 _CLOSING_SECONDS = 2.0
 _CHUNK_BYTES = 128 * KIB
 _DAY_MS = 24 * 3_600_000
@@ -30,7 +30,7 @@ _DAY_MS = 24 * 3_600_000
 
 @value_class
 class PipeLimits:
-    """Pipes for one person and in all; bytes a second for one person, and bytes a day in all."""
+    """Limits on relaying. `bytes_per_second` is for each person, and `bytes_per_day` for all together."""
 
     pipes_per_person: int
     total_pipes: int
@@ -53,7 +53,11 @@ def pipe_limits(config: Config) -> PipeLimits:
 
 @dataclass(eq=False, slots=True)
 class Pipe:
-    """`payer` is the trusted person whose limits count; `guest` names a guest of theirs who asked."""
+    """A connection that this machine relays between two peers.
+
+    `payer` is the trusted person whose limits count. `guest` identifies a guest of theirs who asked for the
+    pipe.
+    """
 
     payer: AuthorId
     guest: bytes | None
@@ -91,7 +95,7 @@ class Pipes:
 
     @contextlib.contextmanager
     def reserve(self, pipe: Pipe) -> Iterator[None]:
-        """Hold a place for a pipe; raises Declined."""
+        """Count a pipe as open while the block runs. Raises `Declined` if a limit is reached."""
         self._check_daily_limit(pipe.payer)
         payer_guests = [other.guest for other in self._open_pipes if other.payer == pipe.payer]
         if (
@@ -138,6 +142,7 @@ class Pipes:
             sink.shutdown(socket.SHUT_WR)
 
     def _charge_chunk(self, payer: AuthorId, size: int) -> float:
+        """Count relayed bytes against a person's limits, and return the seconds to wait before the next."""
         self._check_daily_limit(payer)
         self._bytes_by_payer[payer] += size
         now, rate = self._env.monotonic(), self._limits.bytes_per_second
@@ -146,7 +151,7 @@ class Pipes:
         return self._rate_buckets[payer].charge(size, now)
 
     def try_charge(self, payer: AuthorId, size: int) -> bool:
-        """Count a content that is fetched for a person, if it fits into the day's limit."""
+        """Count content that is fetched for a person if it fits the day's limit. Return whether it fits."""
         daily_bytes = self._limits.bytes_per_day
         fits = (
             self.bytes_today() + size <= daily_bytes

@@ -1,4 +1,4 @@
-"""The setting `public_address`: friends and colleagues are told it, and keep it (SPEC, Reach)."""
+"""The setting `public_address`, which is sent to friends and colleagues, who store it (SPEC, Reach)."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from pknd.storage.store.social.peers import save_public_address
 
 
 def public_address_of(connection: Connection, report: m.Present) -> m.Endpoint | None:
+    """Return the public address in a peer's report, or None if there is none that may be dialled."""
     return (
         report.public
         if report.public and may_dial_public_address(*report.public, peer_host=connection.address)
@@ -28,7 +29,10 @@ def public_address_of(connection: Connection, report: m.Present) -> m.Endpoint |
 
 @value_class
 class PublicAddresses:
-    """`pending_reports` has the last word of each connected peer, until it is taken."""
+    """Exchange of public addresses with friends and colleagues.
+
+    `pending_reports` has each connected peer's last `Present` message, until `save_reported` handles it.
+    """
 
     env: Environment
     config: ConfigFile
@@ -52,7 +56,11 @@ class PublicAddresses:
         )
 
     async def save_reported(self) -> None:
-        """Keep what peers have named. A message may come before the news that its sender is a colleague."""
+        """Save the public addresses that friends and colleagues have reported.
+
+        Other peers' reports stay pending, since they may arrive before the news that the sender is a
+        colleague.
+        """
         if self.config.config.reach != "direct":
             return  # A dial to the address would show its owner where this computer is.
         for connection in list(filter(self.friends.is_trusted_or_colleague, self.pending_reports)):

@@ -23,7 +23,7 @@ _MAX_NAMED_INTRODUCERS = 3
 
 @value_class
 class ReachReporter:
-    """Maker of the report from what the router and friends have said."""
+    """Callable that builds the `Reachability` report from what the router and friends have said."""
 
     config: ConfigFile
     people: CurrentView

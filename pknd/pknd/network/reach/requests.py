@@ -16,9 +16,9 @@ from pknd.network.channel.errors import ConnectionClosed
 Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
 
 REQUEST_BURST, REQUEST_RATE = 128, 4.0
-"""Requests of one device at once, and a second after that. More is a fault, so this side sends half."""
+"""Rate limit on one device's requests: at once, and per second. More is a fault, so this side sends half."""
 HOP_TIMEOUT_SECONDS = 4.0
-"""For each connection that a request travels over."""
+"""Timeout of a request, for each connection that it travels over."""
 _MAX_BUCKETS = 4096
 _DECLINE_MESSAGES = {
     m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
@@ -53,7 +53,7 @@ class RateLimit:
 
 
 class RequestLimiter:
-    """Counter of requests in both directions."""
+    """Rate limits on the requests to and from each device."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._send_limit = RateLimit(REQUEST_BURST / 2, REQUEST_RATE / 2, clock)
@@ -73,7 +73,7 @@ class RequestLimiter:
 
 
 async def request_or_raise(connection: Connection, request: Request) -> m.Arranged:
-    """Return the reply that grants a request; raises Declined."""
+    """Send a request, and return the reply that grants it. Raises `Declined` otherwise."""
     hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
     try:
         reply = await connection.request(request, timeout_s=hops * HOP_TIMEOUT_SECONDS)

@@ -1,4 +1,4 @@
-"""Reach beyond the local network: the parts joined, and their reactions to peers and to changes."""
+"""NAT traversal service, which joins this package's parts and passes peers' messages and changes to them."""
 
 from __future__ import annotations
 
@@ -36,23 +36,23 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
 _MIN_INTERVAL_SECONDS = 0.1
-"""Changes are gathered for so long, so that a flood of them costs no more than a few."""
+"""Time for which changes are gathered, so that a flood of them costs no more than a few."""
 _STRANGER_BURST, _STRANGER_RATE = 16, 0.1
-"""Messages of an untrusted device that are acted upon at once. Further ones wait for the next turn."""
+"""Rate limit on an untrusted device's messages that are handled at once. Others wait for the next round."""
 _MAX_INTERVAL_SECONDS = 30.0
-"""Some changes come without an event: an invitation expires."""
+"""Longest time between rounds. Some changes, such as an invitation's expiry, come without an event."""
 
 
 @dataclass(slots=True)
 class _SentMessages:
-    """Messages that a peer has got last. A peer that got none assumes empty ones."""
+    """The messages that were last sent to a peer. A peer that got none assumes empty ones."""
 
     messages: tuple[m.Seek, m.Present] = field(default=(m.Seek(), m.Present()))
     is_sending: bool = False
 
 
 class Reach:
-    """This machine as one who is introduced, and as an introducer."""
+    """NAT traversal service, which gets this machine introduced to friends and introduces them in turn."""
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class Reach:
         self._wake.set()
 
     async def on_network_changed(self) -> None:
-        """Forget what was true of the network before."""
+        """Forget what was learned about the previous network, and try all meetings again."""
         self.addresses.was_dialled = False
         self.memory.forget_punches()
         await self.addresses.read_interfaces()

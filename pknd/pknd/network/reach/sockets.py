@@ -11,11 +11,14 @@ from pkn_protocol.reach.hashes import TICKET_PREFIX
 from pkn_system import system
 
 CONNECT_TIMEOUT_SECONDS = 3.5
-"""The system repeats a lost first packet after one second, and again after three."""
+"""Timeout of a connection attempt. The system resends a lost first packet after one and three seconds."""
 CALLER_PUNCH_SCHEDULE = (0.0, 0.3, 0.6, 0.9, 1.2)
 CALLEE_PUNCH_SCHEDULE = (0.0, 0.32, 0.58, 0.95, 1.15)
-"""Seconds at which each side tries. Routers that answer with a reset let only packets pass that cross on the
-way. The two sides agree on the moment roughly, so one of them varies it."""
+"""Seconds from the start at which each side tries to punch.
+
+Routers that answer with a reset pass only packets that cross on the way. The two sides agree on the moment
+only roughly, so the called side varies it.
+"""
 
 
 async def connect(
@@ -33,7 +36,10 @@ async def connect(
 
 
 async def send_ticket(connection: socket.socket, ticket: bytes) -> socket.socket:
-    """Begin a connection with a ticket, and return the socket to go on with; raises OSError."""
+    """Send a ticket as a connection's first bytes. Close the socket, and return a duplicate to go on with.
+
+    Raises OSError.
+    """
     with connection:
         await asyncio.get_running_loop().sock_sendall(connection, TICKET_PREFIX + ticket)
         return connection.dup()

@@ -46,20 +46,24 @@ from pknd.storage.store.social.disputes import people_refusing_changes, set_refu
 from pknd.storage.store.social.teams import team_of
 
 _MAX_ANSWER_BYTES = MAX_CHANGES * 1024
-"""Of one answer. A usual change has 450 bytes."""
+"""Size limit of one answer. A usual change has 450 bytes."""
 _ENTRY_OVERHEAD_BYTES = 128
-"""Counted for each message, block and key, so that tiny ones are bounded too."""
+"""Bytes counted for each message, block and key, so that the number of tiny ones is bounded too."""
 _PULL_TIMEOUT_SECONDS = 60.0
 _COMPARE_TIMEOUT_SECONDS = 5.0
-"""A command waits so long for the connected members."""
+"""Time that a command waits for the connected members."""
 _RETRY_SECONDS = 5.0
 _RESYNC_SECONDS = 3600.0
-"""Members who stay connected compare so often, and so are never behind."""
+"""Time between comparisons of members who stay connected, so that they are never behind."""
 _GATHER_SECONDS = 0.05
 
 
 class ChangeExchange:
-    """Tells peers when there is more for them, pulls when they say so, and writes what is then due."""
+    """Exchange of teams' member changes and keys with peers.
+
+    It notifies peers when there is more for them, pulls when notified, and writes the changes that are then
+    due.
+    """
 
     def __init__(self, env: Environment, people: People, network: Network) -> None:
         self._env = env
@@ -67,13 +71,13 @@ class ChangeExchange:
         self._network = network
         self._pull_locks: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
         self._stranger_slots = asyncio.Semaphore(2)
-        """Their answers wait in memory until the last change shows whether they are members."""
+        """Limit on pulls from strangers. An answer waits in memory until its last change shows membership."""
         self._upkeep_due = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
         self._disputed_teams: frozenset[str] = frozenset()
-        """The teams whose members this machine goes on telling, although the user is out."""
+        """The teams whose members this machine still notifies, although the user was removed."""
         self.uninformed_members: frozenset[AuthorId] = frozenset()
-        """The people to dial for a team that the user is out of."""
+        """The people to dial and inform about a team that the user is no longer in."""
 
     async def run(self) -> None:
         while True:
@@ -84,7 +88,7 @@ class ChangeExchange:
         await self._tasks.stop()
 
     async def update_disputes(self) -> None:
-        """Find the people whom this machine must tell of a team that the user is out of."""
+        """Find the people whom this machine must inform about a team that the user is no longer in."""
         env, view = self._env, self._people.view
         former_teams = [team for team in view.teams.values() if view.me not in team.people]
 
@@ -120,14 +124,14 @@ class ChangeExchange:
 
     @asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
-        """Tell a peer of changes while the block runs."""
+        """Notify a peer of new changes while the block runs."""
         async with asyncio.TaskGroup() as tasks:
             notifier = tasks.create_task(self._keep_notifying(connection))
             yield
             notifier.cancel()
 
     async def compare(self, circle: str) -> set[AuthorId]:
-        """Exchange changes with the connected members, and return those with whom that is done."""
+        """Exchange a team's changes with its connected members, and return those with whom it succeeded."""
         team, compared_members = self._people.view.teams.get(circle), set()
 
         async def exchange(connection: Connection) -> None:
@@ -166,7 +170,9 @@ class ChangeExchange:
         yield m.Changes(member=full_reply.member)
 
     async def pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> bool:
-        """Take what a peer has of a circle, and return whether this was a comparison with a member.
+        """Fetch and store a peer's changes and keys of a team.
+
+        Return whether this counts as a comparison with a member.
 
         Raises:
             ConnectionClosed, TimeoutError.
@@ -240,7 +246,7 @@ class ChangeExchange:
                 await wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
     def _describe_offer(self, team: Team, person: AuthorId) -> object:
-        """Describe what a person would get, by a value that changes with it; None for nothing."""
+        """Return a value that changes whenever a person would get more of a team, or None for nothing."""
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
         if self._people.view.is_shut_out(team.id, person):
@@ -258,7 +264,7 @@ class ChangeExchange:
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
     async def _notify_peer(self, connection: Connection, circle: str) -> m.Changes | None:
-        """Have a peer pull, and return its reply if it did. Raises ConnectionClosed."""
+        """Ask a peer to pull a team's changes, and return its reply, if any. Raises ConnectionClosed."""
         store, person = self._env.store, connection.peer.author
         team = self._people.view.teams.get(circle)
         try:

@@ -1,4 +1,4 @@
-"""Records that add or remove a device and lie ahead. They are valid, but no comparison finds them."""
+"""Push of future-dated records that add or remove a device. They are valid, but no comparison finds them."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from pknd.storage.store.records.lookup import get_record
 
 _MAX_RECORDS_PER_AUTHOR = 256
 _SEND_INTERVAL_SECONDS = 0.25
-"""Between two messages, which keeps them within the peer's budget."""
+"""Delay between two messages, which keeps them within the peer's rate limit."""
 
 
 async def push_future_devices(
     env: Environment, peer: SyncPeer, pair_key: PairKey, is_exchanged: Callable[[AuthorId], bool]
 ) -> None:
-    """Push each once a connection (SPEC, Records, Corrected times)."""
+    """Push each future-dated device record once per connection (SPEC, Records, Corrected times)."""
     if lacks_ability(peer.connection.peer.agent, Ability.DEVICES_OF_ANY_DATE):
         return
     sent: set[Cid] = set()

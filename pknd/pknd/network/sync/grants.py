@@ -1,4 +1,4 @@
-"""Grants of circles over a connection: the own ones for members, and those that a member's device gave."""
+"""Exchange of grants, which are circle keys encrypted for a member's devices, over a connection."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ from pknd.storage.store.social.teams import (
 )
 
 _MAX_GRANTS_PER_BUNDLE = 16
-"""Grants that are tried for one bundle: enough for 2,048 devices."""
+"""Limit on the grants that are tried for one bundle. It is enough for 2,048 devices."""
 
 
 class GrantExchange:
-    """Giver and taker of grants."""
+    """Service that chooses the grants to send to a peer, and stores the grants that peers send."""
 
     def __init__(
         self, env: Environment, people: People, caps: Callable[[AuthorId], Caps | None] = lambda author: None
@@ -52,8 +52,10 @@ class GrantExchange:
         has_proven: Callable[[bytes], bool] = lambda tag: False,
         sent_tags: set[bytes] | None = None,
     ) -> Sequence[bytes]:
-        """Give the grants of all own circles that the peer's author is in, renewed for a new device; and the
-        keys of named circles that the peer has not proven, whoever owns them.
+        """Return the blocks of the grants to send to a peer.
+
+        These are the grants of all own circles that the peer's author is in, renewed for a new device. They
+        also include the keys of named circles that the peer has not proven, whoever owns the circle.
 
         `sent_tags` collects the tags of the past keys that need no repeating on this connection.
         """
@@ -91,7 +93,7 @@ class GrantExchange:
             # Asked last: a key that was read above may have arrived together with the removal.
             if removed_at(db, author, connection.peer.device) is not None:
                 return []
-            # A member who had a new key before the removal would give it on to the thief.
+            # A member who got a new key before the removal would forward it to the thief.
             return [*removal_notices(db, affected_people), *blocks]
 
         return await self._env.store.read(with_removals)
@@ -104,9 +106,11 @@ class GrantExchange:
         )
 
     async def _ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
+        """Return an own circle's latest grants if they include a device. Admit members first if needed."""
+
         def read_grants(db: sqlite3.Connection) -> list[Record]:
             epoch = read_current_key(db, me, circle)
-            # The boxes tell their holders alone for whom they are.
+            # Only its recipient can tell whom an encrypted key is for.
             if epoch is None or device not in granted_devices(db, epoch.tag):
                 return []
             return latest_grants(db, me, epoch.tag)
@@ -119,13 +123,13 @@ class GrantExchange:
         return grants
 
     async def receive(self, blocks: Sequence[bytes], connection: Connection) -> bool:
-        """Open what the peer granted to this device; whether a key, a member or a removal was new."""
+        """Open and store a peer's grants. Return whether a key, a member or a removal was new."""
         # In the order of the messages: removals stand before the keys.
         async with self._receive_lock:
             return await self._store_grants(blocks, connection)
 
     async def open_stored(self, author: AuthorId) -> bool:
-        """Open the grants of an author that came in a bundle; whether a key was new."""
+        """Open an author's grants that came in a bundle. Return whether a key was new."""
         now, device_key = self._env.now(), self._env.keys.device_key
 
         def work(db: sqlite3.Connection) -> bool:
@@ -178,7 +182,7 @@ class GrantExchange:
 
         def work(db: sqlite3.Connection) -> bool:
             cap_check = CapCheck(db, self._caps)
-            # A grant that gives another's key on is not stored.
+            # A grant that forwards another owner's key is not stored.
             admitted = [
                 pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.try_admit(pair[0])
             ]
@@ -222,9 +226,7 @@ def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *
 def _store_removals(
     db: sqlite3.Connection, records: Sequence[Record], known_people: frozenset[AuthorId], *, now: int
 ) -> bool:
-    """Store the device retractions of `known_people` people and of members of circles; whether one was
-    new.
-    """
+    """Store the device retractions of `known_people` and of circles' members. Return whether any was new."""
     removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
     if removals:
         known_people |= circle_people(db)
@@ -234,5 +236,5 @@ def _store_removals(
 
 
 def is_about_named_circle(record: Record) -> bool:
-    """Whether a record of a `grants` message is about a named circle."""
+    """Tell whether a record of a `grants` message is about a named circle."""
     return not isinstance(record.body, Grant) or record.body.owner is not None or ROSTER_FIELD in record.extra

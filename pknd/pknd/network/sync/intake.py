@@ -1,4 +1,4 @@
-"""Records that came from a peer: decoded, checked, opened, stored in one transaction a batch."""
+"""Intake of records from peers: each batch is decoded, opened, verified, and stored in one transaction."""
 
 from __future__ import annotations
 
@@ -57,14 +57,18 @@ NOT_WANTED = "not wanted"
 
 @dataclass(slots=True)
 class IngestResult:
-    """What became of a batch: `added` are records that travel, standing ones first; `known` were held
-    already; `unknown_device_blocks` are blocks by devices that are not known (yet). `fault`: a block is no
-    valid record;
-    the others were stored. `retracted_count` counts retracted public items, which need no refusal."""
+    """The outcome of ingesting a batch of records.
+
+    `added` has the new records as they were sent, standing records first. `known` has the ids of records that
+    were stored already. `unknown_device_blocks` has the blocks signed by devices that are not known yet.
+
+    `fault` is set if a block is no valid record, and the others are still stored. `retracted_count` counts
+    retracted public items, which need no refusal.
+    """
 
     added: list[Record] = field(default_factory=list)
     unsealed: list[Record] = field(default_factory=list)
-    """`added`, with what is inside in place of each sealed record."""
+    """The records of `added`, with each sealed record replaced by the record inside it."""
     known: list[Cid] = field(default_factory=list)
     refused: dict[str, list[Cid]] = field(default_factory=dict)
     retractions: list[bytes] = field(default_factory=list)
@@ -81,14 +85,18 @@ class IngestResult:
 
 @value_class
 class CheckedBatch:
-    """A batch before it is stored. `result` tells of the records that did not pass."""
+    """A checked batch, not yet stored. `arrivals` passed the check, and `result` reports on the others."""
 
     arrivals: Sequence[IncomingRecord]
     result: IngestResult
 
 
 class Intake:
-    """`epochs`: keys by circle tag; `near`: authors within trust; `quota`: how much is kept of an author."""
+    """Pipeline that checks received records and stores them within their authors' quotas.
+
+    `epochs` returns the keys by circle tag, and `near` the authors within the horizon. `quota` returns how
+    much of an author's records is kept.
+    """
 
     def __init__(
         self,
@@ -120,7 +128,7 @@ class Intake:
         is_wanted: Callable[[AuthorId], bool],
         may_deliver: Callable[[bytes, Record], bool] = lambda tag, inner: True,
     ) -> IngestResult:
-        """Store what is wanted and valid, in one transaction."""
+        """Store the records that are wanted and valid, in one transaction."""
         return await self.store(await self.check(blocks, is_wanted, may_deliver))
 
     async def check(
@@ -129,7 +137,7 @@ class Intake:
         is_wanted: Callable[[AuthorId], bool],
         may_deliver: Callable[[bytes, Record], bool],
     ) -> CheckedBatch:
-        """Find what is wanted and valid, and store nothing. `may_deliver` judges sealed records."""
+        """Find the wanted and valid records, and store nothing. `may_deliver` judges sealed records."""
         result = IngestResult()
         passed: list[IncomingRecord] = []
         for arrival in await asyncio.to_thread(self._decode_and_verify, blocks, is_wanted, result):
@@ -148,7 +156,10 @@ class Intake:
     def _decode_and_verify(
         self, blocks: Sequence[bytes], is_wanted: Callable[[AuthorId], bool], result: IngestResult
     ) -> list[IncomingRecord]:
-        """One thread for all steps: a single new record would mostly wait for its turn."""
+        """Decode and verify the new blocks, and return the valid records in the order of storing.
+
+        All steps run in one thread, since a single new record would otherwise mostly wait for its turn.
+        """
         # Large batches that decode side by side end together, and leave the other core idle until then.
         with self._decode_lock if len(blocks) >= MIN_PROCESS_BATCH else nullcontext():
             new_blocks = self._env.store.read_blocking(lambda db: _filter_new_blocks(db, blocks, result))
@@ -244,7 +255,7 @@ def _decode_blocks(
     is_wanted: Callable[[AuthorId], bool],
     result: IngestResult,
 ) -> Iterator[IncomingRecord]:
-    """Decode records, and open those whose key is here. No signature is verified yet."""
+    """Decode records, and open those whose key this device has. No signature is verified yet."""
     for block in blocks:
         try:
             record = decode_record(block)
@@ -265,7 +276,10 @@ def _outer_and_inner(arrival: IncomingRecord) -> tuple[Record, ...]:
 
 
 def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], result: IngestResult) -> bool:
-    """Judge by the signatures of all `_outer_and_inner`; what is wrong is noted in `result`."""
+    """Tell whether a record can be stored, given the verdicts on its outer and inner signatures.
+
+    The reason for a rejection is noted in `result`.
+    """
     try:
         for record, valid in zip(_outer_and_inner(arrival), verdicts, strict=True):
             check_signatures(record, valid)
@@ -284,17 +298,24 @@ def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], resul
 
 
 def _storage_order(record: Record) -> tuple[bool, bool, int]:
-    """Records by the author key come first: they say which devices count. Then the other standing ones."""
+    """Return the sort key for storing a record.
+
+    Records by the author key come first, since they say which devices count. The other standing records
+    follow.
+    """
     return bytes(record.by) != bytes(record.author), not record.is_standing, record.time
 
 
 def _bad_record_error(error: Exception) -> ChannelError:
-    """The sender pays for this one; the others may be anybody's, and are kept."""
+    """Build the error that blames the sender for an invalid record.
+
+    The batch's other records may be anybody's, and are kept.
+    """
     return ChannelError(CloseCode.BAD_RECORD, f"a record that is not valid: {error}")
 
 
 def _filter_new_blocks(db: sqlite3.Connection, blocks: Sequence[bytes], result: IngestResult) -> list[bytes]:
-    """Those that are not held; a few reads spare many signatures."""
+    """Return the blocks that are not stored yet. A few reads spare many signature checks."""
     ids = [dag_cbor_cid(block) for block in blocks]
     stored_ids = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}
     result.known += [cid for cid in ids if cid in stored_ids]
@@ -302,7 +323,7 @@ def _filter_new_blocks(db: sqlite3.Connection, blocks: Sequence[bytes], result: 
 
 
 def may_deliver(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bool:
-    """Tell whether a record that is sealed under the epoch `tag` is taken from a peer.
+    """Tell whether a record that is sealed under the epoch `tag` is accepted from a peer.
 
     A named circle's key alone does not allow that, since removed members keep old keys.
     """

@@ -1,4 +1,4 @@
-"""Retractions for people who are out of a named circle and compare none of its records (SPEC, Circles)."""
+"""Retractions for former members of a named circle, who compare none of its records (SPEC, Circles)."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from pknd.storage.store.social.circles import Epoch
 from pknd.storage.store.store import Store
 
 MAX_RETRACTIONS = 20_000
-"""The newest ones. Nothing tells which of them the peer has, so each connection carries them again."""
+"""Only the newest are sent. Nothing tells which the peer has, so each connection carries them again."""
 _SEND_INTERVAL_SECONDS = 0.25
-"""Between two messages, which keeps them within the peer's budget."""
+"""Delay between two messages, which keeps them within the peer's rate limit."""
 
 
 async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callable[[bytes], bool]) -> None:
@@ -46,16 +46,16 @@ async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callab
 
 
 def sealed_blocks(blocks: Sequence[bytes]) -> list[bytes]:
-    """Pick the sealed records of a `grants` message; none if it has an invalid block."""
+    """Return the sealed records' blocks of a `grants` message, or none if it has an invalid block."""
     try:
         return [block for block in blocks if isinstance(decode_record(block).body, Sealed)]
     except (RecordError, BadEncoding):
-        # The taker of its grants has logged that.
+        # `GrantExchange.receive` has logged the invalid block.
         return []
 
 
 def is_late_retraction(view: PeopleView, epochs: Mapping[bytes, Epoch], tag: bytes, inner: Record) -> bool:
-    """Tell whether a sealed record takes something back in a named circle that the user is out of."""
+    """Tell whether a sealed record deletes something in a named circle that the user is no longer in."""
     circle = epochs[tag].circle if tag in epochs else ""
     has_left = name_in(circle) is not None and circle not in view.circles
     return has_left and inner.kind in DELETING_KINDS and inner.audience == circle

@@ -1,4 +1,4 @@
-"""Upkeep of partners' lists, of the user's own, and of the records of former leads (SPEC, Leads)."""
+"""Upkeep of the partners' and the user's lists of leads, and of former leads' records (SPEC, Leads)."""
 
 from __future__ import annotations
 
@@ -30,12 +30,14 @@ from pknd.storage.store.social.leads import (
 _GATHER_SECONDS = 1.0
 _UPDATE_INTERVAL_SECONDS = 3600.0
 _REWRITE_INTERVAL_MS = 86_400_000
-"""A list that has not changed is written this seldom."""
+"""Time after which an unchanged list is written again."""
 _STRAGGLER_SECONDS = 120.0
 """A former lead stays hidden this long, since some of their records may still be on the way."""
 
 
 class LeadKeeper:
+    """Loop that stores the lists of leads that partners send, and deletes the records of former leads."""
+
     def __init__(self, env: Environment, people: People, sync: Sync) -> None:
         self._env = env
         self._people = people
@@ -69,7 +71,7 @@ class LeadKeeper:
             )
 
     async def _update(self) -> None:
-        """Bring the store, the view and sync up to the lists, the setting and the friends who publish."""
+        """Update the store, the view and sync from the lists, the setting and the friends who publish."""
         store = self._env.store
         view = self._people.view
         now = self._env.now()

@@ -1,4 +1,4 @@
-"""The daemon's part of one connection's synchronisation: what is to be sent, and work that waits for it."""
+"""The daemon's side of one connection's synchronisation: its send queue and its tasks."""
 
 from __future__ import annotations
 
@@ -16,13 +16,16 @@ from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import BlockFilter
 
 MAX_QUEUED_MESSAGES = 1024
-"""Messages for a peer that reads slowly; beyond them pushes are left out, which a comparison makes up for."""
+"""Queue limit for a slow peer. Further pushes are dropped, and a comparison makes up for them."""
 PROOFS_TIMEOUT_SECONDS = 2.0
 """Wait for a new peer's first want. pknd sends it at once; a program that only reads blocks may send none."""
 
 
 class SyncPeer:
-    """Made when a connection is first heard of. `run` sends as long as the connection lives."""
+    """Send queue, tasks and events of one connection's synchronisation.
+
+    It is created when the connection is first seen. `run` sends as long as the connection lives.
+    """
 
     def __init__(self, connection_id: ConnectionId, connection: Connection) -> None:
         self.connection_id = connection_id
@@ -35,7 +38,7 @@ class SyncPeer:
         self.retractions_due = Wakeup()
         """Set when a named circle has new records that this peer does not get."""
         self.devices_due = Wakeup()
-        """Set when the peer may lack further `device` records or removals that lie ahead."""
+        """Set when the peer may lack further future-dated `device` records or removals."""
         self.records_in = 0
         self.records_out = 0
         self.room_freed = asyncio.Event()
@@ -47,7 +50,7 @@ class SyncPeer:
         self._tasks: asyncio.TaskGroup | None = None
 
     def enqueue(self, effect: Send | Close) -> bool:
-        """Have it sent in its turn. False: it may be left out, and was."""
+        """Queue a message or a close. Return False if it was droppable and the queue is full."""
         if isinstance(effect, Send) and effect.droppable and len(self._send_queue) >= MAX_QUEUED_MESSAGES:
             return False
         self._send_queue.append(effect)
@@ -55,7 +58,10 @@ class SyncPeer:
         return True
 
     async def run(self, on_started: Callable[[], None]) -> None:
-        """`on_started` is called when work can be taken on. Raises ConnectionClosed."""
+        """Send the queued messages until the connection ends. Raises ConnectionClosed.
+
+        `on_started` is called once `spawn` accepts work.
+        """
         async with asyncio.TaskGroup() as tasks:
             self._tasks = tasks
             on_started()
@@ -73,7 +79,7 @@ class SyncPeer:
             self.proofs_received.set()
 
     def spawn(self, work: Coroutine[None, None, None]) -> None:
-        """Work that ends with the connection."""
+        """Run a coroutine as a task that ends with the connection. It is discarded unless `run` is active."""
         if self._tasks is None:
             work.close()
         else:
@@ -82,7 +88,7 @@ class SyncPeer:
     async def stream_replies(
         self, start_request: Callable[[int], None], block_filter: BlockFilter
     ) -> AsyncIterator[m.Records]:
-        """The replies to a request of the peer; `start_request` is called with the request's number."""
+        """Yield the replies to a request of the peer. `start_request` is called with the request's number."""
         request_number = next(self._request_numbers)
         replies: asyncio.Queue[m.Records] = asyncio.Queue()
         self._open_requests[request_number] = replies, block_filter

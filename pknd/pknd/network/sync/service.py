@@ -1,6 +1,7 @@
-"""Synchronisation with all peers: gives the machine what happens, and carries out what it wants done.
+"""Synchronisation with all peers: passes events to the state machine, and carries out its effects.
 
-All decisions are made in `pkn_protocol.sync.node`; here are the store, threads, connections and the clock.
+All decisions are made in `pkn_protocol.sync.node`. This module adds the store, threads, connections and the
+clock.
 """
 
 from __future__ import annotations
@@ -65,16 +66,18 @@ from pknd.storage.store.social.teams import known_circles
 REMOVED_BY_OWNER = "the device was removed by its owner"
 FETCH_TIMEOUT_S = 30.0
 _MAX_SLEEP_SECONDS = 60.0
-"""The clock may be set meanwhile, and the time that the machine named has then come earlier."""
+"""Longest sleep of the timer. The clock may be set meanwhile, so that a wake-up time comes earlier."""
 _BURST_GAP_SECONDS, _MAX_BURST_WAITS = 0.5, 10
-"""A burst of vouches ends with such a gap, or after the time of so many."""
+"""A burst of vouches ends after a gap of this length, or at the latest after that many waits."""
 _MAX_BATCH_WRITES = 64
-"""Batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
+"""Limit on batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
 _MAX_GRANT_WRITES = 4
-"""The same for grants. Any stranger can send them, so they take no room from batches."""
+"""Limit on `grants` messages being stored. Any stranger can send them, so they take no slot of a batch."""
 
 
 class Sync:
+    """Service that keeps the store in step with all connected peers, by driving a `SyncNode`."""
+
     def __init__(
         self, env: Environment, people: People, network: Network, *, max_disk: Callable[[], int]
     ) -> None:
@@ -92,7 +95,7 @@ class Sync:
         self._peers_by_connection: dict[Connection, SyncPeer] = {}
         self._active_peers: dict[int, SyncPeer] = {}
         self.received = Listeners[[IngestResult, Connection | None]]()
-        """Told of the records from a peer or a bundle, once they are on disk."""
+        """Listeners for the records from a peer or a bundle, called once the records are on disk."""
         self._wake_at: int | None = None
         self._timer_changed = Wakeup()
         self._vouch_received = Wakeup()
@@ -118,7 +121,7 @@ class Sync:
         await self._refresh()
 
     async def run(self) -> None:
-        """Keep the machine's time; runs as long as the daemon."""
+        """Run the state machine's timer and follow changes, as long as the daemon runs."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._follow_changes())
             tasks.create_task(self._follow_vouches())
@@ -130,12 +133,12 @@ class Sync:
                     self._run_effects(self._node.timer(self._env.now()))
 
     async def stop(self) -> None:
-        """End what works beside the daemon; what is still to be verified is, in threads."""
+        """Stop the write tasks and the signature process. Remaining signatures are verified in threads."""
         await self._write_tasks.stop()
         self._intake.close()
 
     def announce(self, records: Sequence[Record]) -> None:
-        """New records are on disk: offer them to everybody connected who wants them."""
+        """Offer newly stored records to all connected peers that want them."""
         if any(isinstance(record.body, Grant) for record in records):
             self._grants_due = True
             self._refresh_due.set()
@@ -153,7 +156,7 @@ class Sync:
         self._run_effects(self._node.published(facts, self._env.now()))
 
     async def ingest_bundle(self, blocks: Sequence[bytes], packer: AuthorId) -> IngestResult:
-        """Store records of a file that somebody has packed, by the rules for a peer of that person."""
+        """Store the records of a bundle file, by the same rules as if a peer of `packer` had sent them."""
         view = self._people.view
         if packer not in view.former_contacts | view.trusted | view.blocked | {view.me}:
             await self._env.store.write(lambda db: remember_acquaintances(db, [packer]))
@@ -177,7 +180,7 @@ class Sync:
         authors: Collection[AuthorId],
         is_acceptable: Callable[[Record, Record | None], bool],
     ) -> None:
-        """Store records from a mailbox's file. `is_acceptable` judges each, with the record inside."""
+        """Store records from a mailbox's file. `is_acceptable` gets each record and the record inside it."""
         checked = await self._intake.check(blocks, authors.__contains__, lambda tag, inner: True)
         passed = [arrival for arrival in checked.arrivals if is_acceptable(arrival.record, arrival.inner)]
 
@@ -195,7 +198,7 @@ class Sync:
             peer.enqueue(e.Close(peer.connection_id, CloseCode.GOING_AWAY, "connecting again"))
 
     def peers(self) -> dict[DeviceId, SyncPeer]:
-        """The connections that are kept in step now."""
+        """Return the peers that are being synchronised now, by device."""
         return {peer.connection.peer.device: peer for peer in self._active_peers.values()}
 
     def is_caught_up(self, *, compared: bool = False) -> bool:
@@ -228,20 +231,20 @@ class Sync:
         )
 
     def progress(self) -> Progress:
-        """How many of the records that were found to be lacking have come."""
+        """Return how many of the records that were found to be missing have been received."""
         return self._node.progress()
 
     def progress_by_device(self) -> Mapping[DeviceId, Progress]:
-        """The same for each device that is connected now."""
+        """Return the `progress` of each device that is connected now."""
         return {device: self._node.progress(peer.connection_id) for device, peer in self.peers().items()}
 
     def record_counts(self, device: DeviceId) -> tuple[int, int]:
-        """Records that came in full from a connected device, copies counted, and went to it."""
+        """Count the records received in full from a connected device, duplicates included, and sent to it."""
         peer = self.peers().get(device)
         return (0, 0) if peer is None else self._node.counts(peer.connection_id)
 
     def exchanged_authors(self, device: DeviceId) -> frozenset[AuthorId]:
-        """The authors near us whose records are exchanged with a connected device."""
+        """Return the near authors whose records are exchanged with a connected device."""
         peer = self.peers().get(device)
         if peer is None:
             return frozenset()
@@ -260,7 +263,7 @@ class Sync:
         return peer is None or self._node.peer_may_want_others(peer.connection_id)
 
     def may_see(self, connection: Connection, scope: bytes) -> bool:
-        """Whether a peer may have records and blocks of a scope."""
+        """Tell whether a peer may have the records and blocks of a scope."""
         if scope == COPY_SCOPE:
             return connection.peer.author in self._people.view.neighbours
         return self._node.may_see(self._ensure_peer(connection).connection_id, scope)
@@ -290,7 +293,10 @@ class Sync:
             )
 
     async def receive(self, connection: Connection, message: m.Message) -> None:
-        """Take a message, one at a time; waits for `serve` to have begun, and while there is much to do."""
+        """Handle a peer's message, one at a time.
+
+        This waits until `serve` has begun, and while the connection has too much work pending.
+        """
         peer = self._ensure_peer(connection)
         await peer.started.wait()
         while self._node.is_full(peer.connection_id):
@@ -304,7 +310,7 @@ class Sync:
     async def answer_fetch(
         self, connection: Connection, fetch: m.Fetch, block_filter: BlockFilter
     ) -> AsyncIterator[m.Records]:
-        """The replies to a request for records."""
+        """Yield the replies to a peer's request for records."""
         peer = self._ensure_peer(connection)
         await peer.started.wait()
 
@@ -315,7 +321,7 @@ class Sync:
             yield records
 
     async def on_people_changed(self) -> None:
-        """Trust or vouches are others than before."""
+        """Update quotas, wanted authors and grants after trust or vouches have changed."""
         self.shares.strangers.forget(self._people.view.distances.keys())
         try:
             await self._lift_lead_cuts()
@@ -327,12 +333,12 @@ class Sync:
         self._run_effects(self._node.grants_due(self._env.now()))
 
     async def use_freed_space(self) -> None:
-        """Want the records again that were cut off in circles, if there is room now."""
+        """Ask again for the records of circles that were cut off by a quota, if there is room now."""
         if bool(self._floors) and await self._env.store.read(self.shares.has_gained_room):
             await self.on_people_changed()
 
     async def update_leads(self) -> None:
-        """Name and want the leads of the current view."""
+        """Bring the leads that are named to peers, and wanted from them, up to the current view."""
         before, partners = self._partners, self._people.view.partners
         if partners != before:
             await self._refresh()
@@ -340,7 +346,7 @@ class Sync:
             await self.enforce_lead_quota()
 
     async def enforce_lead_quota(self) -> None:
-        """Fit the records of leads to their room, after it or their lists have changed."""
+        """Fit the records of leads into their quota, after the quota or the lists of leads have changed."""
         quota = self.shares.lead_quota()
         try:
             has_left_out_leads = await self._env.store.write(quota.enforce) if quota.leads else False
@@ -377,7 +383,7 @@ class Sync:
         )
 
     def _ensure_peer(self, connection: Connection) -> SyncPeer:
-        """A connection, known from when it is first heard of."""
+        """Return a connection's `SyncPeer`, which is created when the connection is first seen."""
         peer = self._peers_by_connection.get(connection)
         if peer is None:
             # Weak keys would never go, since each value holds its connection.
@@ -408,7 +414,7 @@ class Sync:
         match effect:
             case e.Send() | e.Close():
                 if not peer.enqueue(effect):
-                    # Not from within: the machine may be in the midst of many of them.
+                    # Deferred, since the state machine may be in the middle of many such effects.
                     loop = asyncio.get_running_loop()
                     loop.call_soon(self._on_push_dropped, peer)
             case e.Reply(number=number, records=records):
@@ -423,7 +429,7 @@ class Sync:
             peer.room_freed.set()
 
     async def _run_slow_effect(self, effect: e.WorkEffect, peer: SyncPeer) -> None:
-        """Do what takes time, and give the answer to the machine."""
+        """Carry out an effect that takes time, and give the answer to the state machine."""
         match effect:
             case e.Request():
                 await self._fetch(effect, peer)
@@ -481,7 +487,7 @@ class Sync:
                 peer.connection, lambda tag: self._node.may_see(peer.connection_id, tag), peer.sent_key_tags
             )
         except DiskFull as error:
-            # What could not be written is no reason to part: it is looked at again with the next change.
+            # A failed write is no reason to disconnect. It is tried again with the next change.
             log.failure("sync.grants_not_written", error)
             self._grants_due = True
             return ()
@@ -511,7 +517,7 @@ class Sync:
         await self._run_shielded(partial(self._store_batch, checked, effect, peer), self._batch_slots)
 
     async def _run_shielded(self, write: Callable[[], Awaitable[None]], slots: asyncio.Semaphore) -> None:
-        """Let a write outlive its connection: the daemon must hear of all that it stores."""
+        """Let a write outlive its connection, since the daemon must hear of all that it stores."""
         await slots.acquire()
         task = self._write_tasks.begin(write())
         task.add_done_callback(lambda _: slots.release())
@@ -532,7 +538,7 @@ class Sync:
         await self._notify_received(result, peer.connection)
 
     def _on_store_failed(self, effect: e.StoreBatch, error: Exception) -> None:
-        """As when the disk is full: a comparison after a while brings what was not kept."""
+        """Report a batch that was not stored, as on a full disk. A later comparison brings it again."""
         log.failure("sync.not_stored", error, records=len(effect.blocks))
         record_failure("receiving", error)
         self._answer_node(effect, e.NotStored())
@@ -595,7 +601,7 @@ class Sync:
         self._node.rows_changed(news.rows, news.version)
 
     async def _follow_changes(self) -> None:
-        """Floors that quotas or retention raised, and grants that were written."""
+        """Refresh whenever quotas or retention have raised floors, or grants were written."""
         while True:
             await self._refresh_due.wait()
             are_grants_due, self._grants_due = self._grants_due, False
@@ -609,7 +615,7 @@ class Sync:
                 self._run_effects(self._node.grants_due(self._env.now()))
 
     async def _refresh(self) -> None:
-        """Tell the machine of people, circles and floors as they are now."""
+        """Give the state machine the current people, circles and floors."""
 
         def work(db: sqlite3.Connection) -> tuple[list[Epoch], set[bytes], dict[AuthorId, Floor]]:
             circle_tags = {tag for circle in known_circles(db).values() for tag in circle.epochs}
@@ -667,7 +673,10 @@ class Sync:
                 peer.enqueue(e.Close(peer.connection_id, CloseCode.GOING_AWAY, "connecting again"))
 
     def _describe_circles(self, circle_tags: Collection[bytes]) -> Circles:
-        """Describe the held epochs. `circle_tags` are those that a stored circle names, also a left one."""
+        """Describe the stored epochs to the state machine.
+
+        `circle_tags` has the epochs that a stored circle names, even if the user has left it.
+        """
         view = self._people.view
         # A removed founder may name the epochs of a team in another roster.
         circles = sorted(view.circles.values(), key=lambda circle: circle.id in view.teams)

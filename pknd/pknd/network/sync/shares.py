@@ -29,10 +29,12 @@ from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.records.retention import lift_floors
 
 MAX_STRANGERS = 1024
-"""The longest unseen is forgotten then, as its records are when room is needed. With more of them a
-stranger's share would be of no use."""
+"""Limit on remembered strangers. With more of them, a stranger's share would be too small to be useful.
+
+The stranger who was seen longest ago is forgotten first, as are their records when room is needed.
+"""
 PAUSE_MS = 3_600_000
-"""After it one comparison brings what fits, such as the removal of a thief."""
+"""Length of an author's pause. After it, one comparison brings what fits, such as the removal of a thief."""
 STRANGER_PAUSE_MS = 24 * PAUSE_MS
 
 
@@ -49,16 +51,16 @@ class RecentStrangers:
         self._authors[author] = None
 
     def forget(self, known_authors: Collection[AuthorId]) -> None:
-        """These are strangers no more."""
+        """Remove the authors who are no longer strangers."""
         for author in [author for author in self._authors if author in known_authors]:
             del self._authors[author]
 
 
 class DiskShares:
-    """Quotas and caps by the current view of people.
+    """Each author's quota and caps on disk space, computed from the current view of people.
 
-    A paused author is not wanted. Records that are merely dropped would be fetched after each comparison, and
-    thousands of refusals close a connection.
+    An author who exceeds a cap is paused, so their records are not requested. Records that were merely
+    dropped would be fetched after each comparison, and thousands of refusals close a connection.
     """
 
     def __init__(self, people: CurrentView, max_disk: Callable[[], int], now: Callable[[], int]) -> None:
@@ -70,7 +72,7 @@ class DiskShares:
         """The start of each pause, and the circumstances whose change ends it."""
 
     def quota(self, author: AuthorId) -> Quota | None:
-        """Return how much of an author's newest records is kept; None: they have no quota of their own."""
+        """Return how much of an author's newest records is kept, or None if they have no separate quota."""
         view = self._people.view
         if (
             author == view.me
@@ -92,7 +94,7 @@ class DiskShares:
         return bool(self.circle_quota().liftable_authors(db, self._people.view.all_time_colleagues))
 
     def lift_floors(self, db: sqlite3.Connection) -> None:
-        """Take away the floors of the authors who have room again."""
+        """Remove the floors of the authors who have room again, so that their older records are kept."""
         view = self._people.view
         lift_floors(db, self.quota, excluded=view.all_time_colleagues.union(view.leads))
         self.circle_quota().lift_floors(db, view.all_time_colleagues)
@@ -121,7 +123,7 @@ class DiskShares:
         )
 
     def pause_authors(self, authors: Collection[AuthorId]) -> bool:
-        """Stop wanting authors who exceeded a cap; whether one of them was wanted until now."""
+        """Stop requesting the records of authors who exceeded a cap. Return whether any is newly paused."""
         newly_paused = [author for author in authors if author not in self._pauses]
         for author in newly_paused:
             self._pauses[author] = (self._now(), self._pause_conditions(author))
@@ -133,14 +135,14 @@ class DiskShares:
         return frozenset(self._pauses)
 
     def end_expired_pauses(self) -> bool:
-        """End the pauses that are over; whether there was one."""
+        """End the pauses that are over, and return whether there were any."""
         expired = [author for author in self._pauses if self._is_pause_over(author)]
         for author in expired:
             del self._pauses[author]
         return bool(expired)
 
     async def alerts(self) -> list[Alert]:
-        """Name the paused people whom the user deals with."""
+        """Return an alert for each paused author who is trusted or a writer in one of the user's circles."""
         view = self._people.view
         raise_limit = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
         return [

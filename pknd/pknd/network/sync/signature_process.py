@@ -1,8 +1,8 @@
 """A process that verifies signatures. The daemon speaks to it over its pipes.
 
-After each verification a thread has to get the interpreter's lock back, and waits for it behind all others:
-with batches that are decoded and written at the same time, a second processor did next to nothing. A process
-of its own needs nobody's lock, and one message for hundreds of signatures.
+After each verification a thread has to get the GIL back, and waits for it behind all other threads. While
+batches were decoded and written at the same time, a second CPU therefore did next to nothing. A separate
+process needs no shared lock, and one message for hundreds of signatures.
 
 A request has for each signature the key (32 bytes), the signature (64), the message's length (4) and the
 message. The reply is one byte a signature, 1 where it is valid.
@@ -22,7 +22,7 @@ _HEADER = Struct(f">{_KEY_BYTES}s{SIGNATURE_BYTES}sI")
 
 
 def encode_request(signatures: Sequence[Signed]) -> bytes:
-    """A request."""
+    """Encode the request to verify some signatures."""
     return b"".join(
         _HEADER.pack(key, signature, len(message)) + message for key, message, signature in signatures
     )

@@ -1,4 +1,4 @@
-"""Verifies the signatures of many records, beside other work where that is worth it."""
+"""Verification of many records' signatures, in a separate process where that is worth it."""
 
 from __future__ import annotations
 
@@ -14,16 +14,18 @@ from pknd.base.worker import Worker, WorkerFailed
 from pknd.network.sync import signature_process
 
 MIN_PROCESS_BATCH = 64
-"""Fewer are verified sooner than they are handed over, and none of these starts a process."""
+"""Fewest signatures that use or start the process. Fewer are verified faster than they are handed over."""
 TIMEOUT_SECONDS = 5.0
-"""For an answer. A process that was stopped, or gets no CPU time, holds up no batch for longer."""
+"""Timeout for the process's answer. A stopped or starved process delays no batch for longer."""
 IDLE_SECONDS = 20.0
 """An idle process ends after this. It is also the least time between two starts, in case each one fails."""
 
 
 class SignatureVerifier:
-    """For several threads. Where there is one processor, or no process can be had, they verify themselves.
-    `clock` gives seconds and only goes forward."""
+    """Thread-safe verifier of signatures, which hands large batches to a separate process.
+
+    With one CPU, or without a process, the calling thread verifies them. `clock` returns monotonic seconds.
+    """
 
     def __init__(
         self,
@@ -41,11 +43,11 @@ class SignatureVerifier:
 
     @property
     def pid(self) -> int | None:
-        """The number of the process."""
+        """The id of the verifying process, or None if none is running."""
         return self._worker.pid
 
     def verify(self, signatures: Sequence[Signed]) -> list[bool]:
-        """Tell which of them are valid. Each takes some 75 µs, so this is for a thread."""
+        """Return whether each signature is valid. Each takes some 75 µs, so call this in a thread."""
         reply = (
             b""
             if self._is_single_core or len(signatures) < MIN_PROCESS_BATCH
@@ -56,7 +58,7 @@ class SignatureVerifier:
         return [verify(*signature) for signature in signatures]
 
     def close(self) -> None:
-        """End the process. Threads that wait for it verify themselves."""
+        """End the process. Threads that are waiting for it verify their signatures themselves."""
         self._worker.close()
 
     def _ask_process(self, signatures: Sequence[Signed]) -> bytes:

@@ -1,4 +1,4 @@
-"""Reads from the store for synchronisation, as work for its readers' threads."""
+"""Reads from the store for synchronisation, which run in the store's reader threads."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.teams import known_circle
 
 FULL_SCAN_THRESHOLD = 1000
-"""For more of them going through all sums costs less than a question each."""
+"""Number of authors, times scopes, above which one scan of all sums costs less than a query for each."""
 
 BlockFilter = Callable[[sqlite3.Connection, Cid, list[bytes]], list[bytes]]
-"""Corrects the blocks that answer a whole id. The search adds forwarded hits, and keeps copies back."""
+"""Function that adjusts the blocks sent for a full id. Search adds forwarded hits, and withholds copies."""
 
 
 def facts_of(record: Record) -> RecordFacts:
@@ -33,7 +33,7 @@ def facts_of(record: Record) -> RecordFacts:
 
 
 def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRead:
-    """The rows that a connection compares, with the version of the snapshot."""
+    """Read the rows of sums that a connection compares, with the version of the snapshot."""
     version = feed.version_of(db)
     table: dict[Key, tuple[int, bytes]] = {}
     uneven_authors: set[AuthorId] = set()
@@ -62,7 +62,7 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
 
 
 def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> dict[Key, list[Cid]]:
-    """The ids of these rows, newest first."""
+    """Read the record ids of each of `rows`, newest first."""
     authors = {query.pair.hash(author): author for author in query.authors}
     ids_by_row: dict[Key, list[Cid]] = {}
     for scope, author_hash, period in rows:
@@ -78,7 +78,10 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
 def read_records(
     db: sqlite3.Connection, request: ReadRecords, peer: AuthorId, block_filter: BlockFilter
 ) -> tuple[list[bytes], list[Cid]]:
-    """Blocks, and the whole ids that are missing; what may not be seen is missing like what is not held."""
+    """Return the requested blocks, and the full ids that are missing.
+
+    A record that the peer may not see is reported as missing, like one that is not stored.
+    """
     blocks: dict[bytes, None] = {}
     missing: list[Cid] = []
     requested = [(cid, get_wire_record(db, cid)) for cid in request.ids]
@@ -99,7 +102,7 @@ def read_records(
 
 
 def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
-    """The rows of those records that are held and travel."""
+    """Return the comparison row of each record that is stored and may be sent to peers."""
     row_names: dict[Cid, RowName] = {}
     for cid in ids:
         row = db.execute("SELECT scope, author, period FROM record WHERE id = ? AND wire", (cid,)).fetchone()
@@ -109,14 +112,14 @@ def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowN
 
 
 def known_short_ids(db: sqlite3.Connection, author: AuthorId, short_ids: Sequence[ShortId]) -> set[ShortId]:
-    """Those that name a record which is held, or was retracted."""
+    """Return the short ids that name a stored or retracted record."""
     return {short_id(cid) for cid, _ in resolve_short_ids(db, author, short_ids)}
 
 
 def _stored_sums(
     db: sqlite3.Connection, authors: Collection[AuthorId], query: RowsQuery
 ) -> Iterator[tuple[bytes, AuthorId, int, int, bytes]]:
-    """The kept sums of authors, in the scopes that the query asks for."""
+    """Yield the stored sums of authors, in the scopes that the query asks for."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
     if len(authors) * (1 + len(query.open_scopes)) > FULL_SCAN_THRESHOLD:
         for row in db.execute(columns):
@@ -140,7 +143,7 @@ def _subtract_refused(
 def _recognised_to_withhold(
     db: sqlite3.Connection, sealed_ids: Sequence[Cid], peer: AuthorId, proven_tags: Collection[bytes]
 ) -> set[Cid]:
-    """Find the recognised words in named circles of which the peer has yet to prove a key.
+    """Find the records of recognised words in named circles of which the peer has yet to prove a key.
 
     Such a peer may not know of a removal, and would pass words under an older key on to the removed person.
     The keys are read with the words, since the connections learn of a change later.
@@ -167,6 +170,7 @@ def _recognised_to_withhold(
 def _sendable_block(
     db: sqlite3.Connection, cid: Cid, wire_record: WireRecord | None, scopes: Collection[bytes]
 ) -> bytes | None:
+    """Return a record's block, or its retraction's, if a peer with `scopes` may have it."""
     if wire_record is None:
         retraction_id = retraction_of(db, cid)
         wire_record = get_wire_record(db, retraction_id) if retraction_id is not None else None

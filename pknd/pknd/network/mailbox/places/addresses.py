@@ -1,4 +1,4 @@
-"""The address of a mailbox's place: checking what the user gave, and opening it."""
+"""Checking the address of a mailbox's place, and opening the place at an address."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def server_of(address: str) -> str:
 
 
 def check_address(text: str, home: Path) -> tuple[str, Login | None]:
-    """Return the address to keep and show, and the user and password that stood in it; blocking.
+    """Return the normalised address, and the login that was part of it. This call blocks.
 
     Raises:
         DomainError: it names no place, or an unsafe one.

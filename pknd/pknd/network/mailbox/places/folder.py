@@ -28,7 +28,10 @@ from pknd.network.mailbox.places.place import (
 T = TypeVar("T")
 
 TIMEOUT_SECONDS = 120
-"""A sync client may download a file only when it is read, and a lost network drive may never answer."""
+"""Time limit for one file operation.
+
+A sync client may download a file only when it is read, and a lost network drive may never answer.
+"""
 _MAX_THREADS = 16
 _TEMP_PREFIX, _TEMP_SUFFIX = ".~pkn-", ".tmp"
 """Sync clients skip such names."""
@@ -37,6 +40,8 @@ _ABANDONED_AFTER_MS = 24 * 3600 * 1000
 
 
 class FolderPlace:
+    """The `Place` of a mailbox in a folder of the file system."""
+
     def __init__(self, path: Path, now: Callable[[], int], random_bytes: Callable[[int], bytes]) -> None:
         self._address = str(path)
         self._root = system.long_path(path) / ROOT_FOLDER
@@ -61,10 +66,13 @@ class FolderPlace:
         await self._run_in_thread(lambda: system.delete(self._path(name)))
 
     async def close(self) -> None:
-        """Nothing stays open."""
+        """Do nothing, since no file stays open."""
 
     def _path(self, name: str) -> Path:
-        """Find a file. Others write in the folder, so a link there must not lead pkn out of it."""
+        """Return a file's path. Raise PlaceError if the root folder is a symbolic link.
+
+        Others write in the folder, so a symbolic link must not lead pkn out of it.
+        """
         if self._root.is_symlink():
             raise PlaceError(
                 PlaceFailure.DENIED, f'"{self._root}" is a link', "put a real folder in its place"

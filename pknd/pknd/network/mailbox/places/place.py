@@ -9,7 +9,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 
 ROOT_FOLDER = "pkn-mailbox"
-"""The subfolder of the user's place that has all files."""
+"""The subfolder of the chosen place that contains all files of the mailbox."""
 IGNORE_FILE, IGNORE_FILE_TEXT = ".pknignore", b"*\n"
 """Keeps older releases from publishing a mailbox that lies in a followed folder."""
 MAX_LISTED_FILES = 200_000
@@ -17,16 +17,18 @@ MAX_LISTED_FILES = 200_000
 
 
 class PlaceFailure(StrEnum):
+    """The kinds of failure of a mailbox's storage."""
+
     GONE = "gone"
     FULL = "full"
     TOO_LARGE = "too-large"
     DENIED = "denied"
     LOGIN = "login"
-    """Each further try may bring a company's account closer to being locked."""
+    """The login was refused. Each further try may bring a company's account closer to being locked."""
     UNREADABLE = "unreadable"
-    """The storage answers, but keeps back a file that it lists."""
+    """The storage answers, but does not return a file that it lists."""
     UNREACHABLE = "unreachable"
-    """It may pass by itself: no network, a throttling server, a file that is still being downloaded."""
+    """A transient failure: no network, a throttling server, or a file that is still being downloaded."""
 
 
 _HINTS = {
@@ -41,7 +43,7 @@ _HINTS = {
 
 
 class PlaceError(DomainError):
-    """A failure of the storage. Its message names no password."""
+    """A failure of a mailbox's storage. Its message never contains a password."""
 
     def __init__(self, kind: PlaceFailure, message: str, hint: str = "") -> None:
         code = (
@@ -76,19 +78,19 @@ def too_many_files_error(address: str) -> PlaceError:
 
 
 class Place(Protocol):
-    """The files in `ROOT_FOLDER`. Each call ends in time, or raises `PlaceError`."""
+    """Storage for a mailbox's files in `ROOT_FOLDER`. Each call ends in time, or raises `PlaceError`."""
 
     async def create(self) -> None:
-        """Make `ROOT_FOLDER` if it is missing, and prove that it can be written. No other call makes it."""
+        """Create `ROOT_FOLDER` if it is missing, and check that it is writable. No other call creates it."""
 
     async def list(self) -> dict[str, int]:
         """List the names and sizes of all files."""
 
     async def read(self, name: str, max_bytes: int) -> bytes | None:
-        """Read a file; None if it is missing, no plain file, or longer than `max_bytes` bytes."""
+        """Read a file. Return None if it is missing, not a regular file, or longer than `max_bytes`."""
 
     async def write(self, name: str, data: bytes) -> None:
-        """Write a file, in place of one with that name."""
+        """Write a file, replacing any file of that name."""
 
     async def delete(self, name: str) -> None:
         """Delete a file, unless it is missing."""

@@ -32,19 +32,20 @@ _REGION_PATTERN = re.compile(r"[a-z0-9-]{1,40}")
 _REGION_IN_HOST = re.compile(r"s3[.-]([a-z0-9-]+)\.[^.]+\.")
 _DEFAULT_REGION = "us-east-1"
 _STORAGE_FULL_PATTERN = re.compile(r"Quota|StorageFull")
-"""Amazon has no such error, so each other server has its own code."""
+"""Error codes that mean a full storage. Amazon has no such error, so each other server has its own code."""
 _WRONG_LOGIN_CODES = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
 _VIRTUAL_HOST_CODES = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
 _MAX_SKEW_MS = 5 * 60_000
 """Servers refuse a request that is dated 15 minutes off."""
 _MAX_TRIES = 4
-"""One answer may correct the region, another the time, and a third the host."""
+"""Most tries of one request. One answer may correct the region, another the time, and a third the host."""
 
 
 class S3:
-    """`url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`; both take `?region=`.
+    """The `Place` of a mailbox in an S3 bucket.
 
-    With `?style=virtual` it is `s3+https://BUCKET.HOST/FOLDER`.
+    `url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`. Both take `?region=`. With
+    `?style=virtual` it is `s3+https://BUCKET.HOST/FOLDER`.
     """
 
     def __init__(self, url: URL, login: Login | None, server: ServerClient, now: Callable[[], int]) -> None:
@@ -130,7 +131,7 @@ class S3:
         return reply
 
     def _url(self, key: str, query: Mapping[str, str]) -> URL:
-        """Write an address in the one spelling that a signature covers."""
+        """Build an object's URL in the canonical form that the signature covers."""
         if self._is_virtual_hosted:
             bucket = str(self._endpoint)
         elif self._endpoint is None and "." not in self._bucket:

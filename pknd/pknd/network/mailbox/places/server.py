@@ -1,4 +1,4 @@
-"""Requests to a storage server: through the proxy, within limits, and again while it throttles."""
+"""HTTP requests to a storage server, with the proxy, limits on size and time, and retries."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _MAX_ERROR_BYTES = 64 * 1024
 _MAX_TRIES = 4
 _TRANSIENT_STATUSES = frozenset({408, 423, 429, 500, 502, 503, 504})
 _MAX_WAIT_SECONDS = 30
-"""If a server asks for a longer pause, calls fail until it is over."""
+"""Longest wait before a request. If a server asks for a longer pause, calls fail until it is over."""
 _MAX_BACKOFF_SECONDS = 3600
 _CONNECT_TIMEOUT_SECONDS = 15
 _READ_TIMEOUT_SECONDS = 60
@@ -39,7 +39,10 @@ _CONNECT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError,
 
 @value_class
 class Reply:
-    """`body` is None if it is too long. `next_page` is the target of a `Link` header with `rel="next"`."""
+    """An HTTP response of a storage server.
+
+    `body` is None if it is too long. `next_page` is the target of a `Link` header with `rel="next"`.
+    """
 
     status: int
     headers: Mapping[str, str]
@@ -52,7 +55,10 @@ class Reply:
 
 
 class ServerClient:
-    """`address` names the storage in messages. `random` returns a number below 1."""
+    """HTTP client for one storage server, which retries with backoff.
+
+    `address` names the storage in messages. `random` returns a number below 1.
+    """
 
     def __init__(self, address: str, config: Callable[[], Config], random: Callable[[], float]) -> None:
         self.address = address
@@ -77,7 +83,7 @@ class ServerClient:
         max_bytes: int = 0,
         middlewares: tuple[aiohttp.ClientMiddlewareType, ...] = (),
     ) -> Reply:
-        """Send a request that is safe to repeat, and read at most `max_bytes` bytes of a good answer."""
+        """Send a request that is safe to repeat, and read at most `max_bytes` of a successful response."""
         loop = asyncio.get_running_loop()
         for attempt in range(_MAX_TRIES):
             wait = self._paused_until - loop.time()
@@ -146,7 +152,10 @@ class ServerClient:
     async def _send_by_proxy_or_directly(
         self, url: URL, send: Callable[[URL | None], Awaitable[Reply]]
     ) -> tuple[Reply, URL | None]:
-        """Go the way of a peer: by the proxy, and else directly, since a laptop leaves its office."""
+        """Send through the proxy, or directly if that fails. Return the reply and the proxy used.
+
+        Peers are dialled in the same way, since a laptop may leave its office.
+        """
         try:
             tunnel = await find_tunnel(self._config, url.host or "", url.port or 0, url.scheme)
         except ProxyFailed as error:
@@ -167,7 +176,7 @@ class ServerClient:
         raise PlaceError(PlaceFailure.UNREACHABLE, str(failure), "check the setting proxy")
 
     def raise_for_status(self, reply: Reply, *, is_listing: bool = False) -> None:
-        """Raise the `PlaceError` of a reply that is no success."""
+        """Raise the matching `PlaceError` unless the reply is a success."""
         if reply.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE):
             raise place.gone_error(self.address)
         if reply.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):

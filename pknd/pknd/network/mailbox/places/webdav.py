@@ -91,7 +91,7 @@ class WebDavPlace:
             self._server.raise_for_status(reply)
 
     async def _request(self, method: str, url: URL, data: bytes = b"", max_bytes: int = 0) -> Reply:
-        """Send a request. Another host that the server names needs a certificate, and gets no password."""
+        """Send a request. If the server names another host, require HTTPS and send no password there."""
         is_same_origin = (url.scheme, url.host, url.port) == (
             self._root.scheme,
             self._root.host,
