@@ -1,4 +1,4 @@
-"""Sizes, counts and times in words, the same in the terminal, the page and the daemon's messages."""
+"""Formatting of sizes, counts and times, shared by the terminal, the web interface and the daemon."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ _UNITS = ("kB", "MB", "GB", "TB", "PB")
 
 
 def size(count: int) -> str:
-    """Write bytes in the decimal unit that keeps the number short: 812 B, 1.2 kB, 34 MB."""
+    """Format a number of bytes in the decimal unit that keeps it short: 812 B, 1.2 kB, 34 MB."""
     if count < 1000:
         return f"{count} B"
     amount = float(count)
@@ -20,25 +20,28 @@ def size(count: int) -> str:
 
 
 def count(number: int, one: str, many: str | None = None) -> str:
-    """Write `1 item`, `1,200 items`, `2 addresses`."""
+    """Format a number with its noun: `1 item`, `1,200 items`, `2 addresses`.
+
+    `one` is the noun's singular, and `many` its plural if that is irregular.
+    """
     many = many or (f"{one}es" if one.endswith(("s", "sh")) else f"{one}s")
     return f"{number:,} {one if number == 1 else many}"
 
 
 def format_duration(seconds: int) -> str:
-    """Write a time in a recording, or its length: `3:05`, or `1:02:09` with hours."""
+    """Format a time in a recording, or its length: `3:05`, or `1:02:09` with hours."""
     minutes, seconds = divmod(seconds, 60)
     hours, minutes = divmod(minutes, 60)
     return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
 def summarise_names(names: Sequence[str], limit: int) -> str:
-    """Write `Anna, Bruno and 3 more`."""
+    """Join the first `limit` names and count the rest: `Anna, Bruno and 3 more`."""
     return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if len(names) > limit else "")
 
 
 def pages_and_files(pages: int, files: int, page_noun: str = "page") -> str:
-    """Say "2 pages and 1 file", without a part that is zero."""
+    """Format two counts as "2 pages and 1 file". A count of zero is left out."""
     return " and ".join(
         count(number, word) for number, word in ((pages, page_noun), (files, "file")) if number
     )

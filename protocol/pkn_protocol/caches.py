@@ -1,4 +1,4 @@
-"""The caches of this process that hold users' words. An erasure empties them all."""
+"""Registry of this process's caches that contain users' text. Erasing any text clears them all."""
 
 from __future__ import annotations
 
@@ -22,11 +22,12 @@ _CACHES: WeakValueDictionary[int, Cache] = WeakValueDictionary()
 
 
 def register(cache: Cache) -> None:
-    """Let `clear_text_caches` empty a cache for as long as it exists."""
+    """Register a cache, so that `clear_text_caches` clears it for as long as it exists."""
     _CACHES[id(cache)] = cache
 
 
 def clear_text_caches() -> None:
+    """Clear every registered cache, so that no erased text stays in them."""
     # This list is a copy, so another thread may register meanwhile.
     for reference in _CACHES.valuerefs():
         if (cache := reference()) is not None:
@@ -34,7 +35,10 @@ def clear_text_caches() -> None:
 
 
 def word_cache(maxsize: int) -> Callable[[Callable[..., T]], _lru_cache_wrapper[T]]:
-    """Like `lru_cache`, for a function whose arguments or results have users' words."""
+    """Cache a function like `lru_cache`, and register the cache so that erasures clear it.
+
+    Use it if the function's arguments or results contain users' text.
+    """
 
     def decorate(function: Callable[..., T]) -> _lru_cache_wrapper[T]:
         register(cached := lru_cache(maxsize)(function))
@@ -44,7 +48,10 @@ def word_cache(maxsize: int) -> Callable[[Callable[..., T]], _lru_cache_wrapper[
 
 
 class WordDict(dict[K, T]):
-    """A cache that its user bounds. Read it with `get`, since another thread may empty it at any time."""
+    """A dict that caches users' text, and that every erasure clears.
+
+    The caller must limit its size. Read it with `get`, since another thread may clear it at any time.
+    """
 
     def __init__(self) -> None:
         register(self)

@@ -1,4 +1,4 @@
-"""The table of file formats that have words, and the reader of each.
+"""The table of file formats that contain text, and the reader of each.
 
 A new format is a row here and its reader. Pictures, recordings and films are known by their signatures.
 """
@@ -9,7 +9,11 @@ from typing import NamedTuple
 
 
 class FileFormat(NamedTuple):
-    """A format with its suffixes, the usual one first. `begins` matches the first bytes of a document."""
+    """A file format, and the name of the reader that extracts its text.
+
+    The usual suffix comes first in `suffixes`. `begins` is a pattern that matches the first bytes of a
+    document.
+    """
 
     media_type: str
     suffixes: tuple[str, ...]
@@ -32,7 +36,7 @@ NOTES = (
     FileFormat("text/plain", (".tid",), "tiddler"),
     FileFormat("text/html", (".html", ".htm", ".xhtml"), "html"),
 )
-"""Texts that people write. The reader is a syntax that `pknd.formats.capture` knows."""
+"""Formats of texts that people write. The reader is a syntax that `pknd.formats.capture` knows."""
 DATA = (
     FileFormat("text/csv", (".csv",), "data"),
     FileFormat("application/json", (".json",), "data"),
@@ -40,7 +44,7 @@ DATA = (
     FileFormat("image/svg+xml", (".svg",), "data"),
     FileFormat("text/calendar", (".ics",), "data"),
 )
-"""Texts that are searched as they are."""
+"""Formats of data files, whose text is searched as it is."""
 DOCUMENTS = (
     FileFormat(PDF, (".pdf",), "pdf:read_pdf", rb"(?s).{0,1024}%PDF-"),
     FileFormat(
@@ -58,25 +62,27 @@ DOCUMENTS = (
     FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
     FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook", rb"\{"),
 )
-"""Files whose text must be extracted. The reader is a function in `pknd.formats.media.documents`. No type
-here may be that of a text, since peers compare the sketch of a text with its bytes."""
+"""Formats whose text must be extracted. The reader is a function in `pknd.formats.media.documents`.
+
+No media type here may be that of a text, since peers compare the sketch of a text with its bytes.
+"""
 WORD_PROCESSOR_SUFFIXES = (".docx", ".odt", ".rtf")
-"""Documents that can become a page."""
+"""Suffixes of the documents that can be converted to a page."""
 PAGE_LABEL_BY_SUFFIX = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
-"""The documents with fixed pages, by their first suffix."""
+"""The word for one page in each format that has fixed pages, by the format's first suffix."""
 PAGE_BREAK = "\f"
 """Stands before each page or slide of an extracted text, except the first."""
 STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
-"""Documents whose readers also give their headings, lists, tables and pictures."""
+"""Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
-"""Documents that earlier releases published as notes in plain text."""
+"""Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
-"""Documents without a reader. Users expect their words to be found, so they are told."""
+"""Suffixes of documents that have no reader. Users expect searches to find them, so they are warned."""
 TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
-"""Plain texts that may join a recording."""
+"""Suffixes of the plain texts that can be the transcript of a recording."""
 
 NOTE_SUFFIXES = tuple(suffix for file_format in NOTES for suffix in file_format.suffixes)
-"""Files that links name without their suffix, the likeliest first."""
+"""The suffixes that a link may leave out of a file's name, the likeliest first."""
 _TEXT_BY_SUFFIX = {suffix: file_format for file_format in (*NOTES, *DATA) for suffix in file_format.suffixes}
 DOCUMENT_BY_SUFFIX = {suffix: file_format for file_format in DOCUMENTS for suffix in file_format.suffixes}
 DOCUMENT_BY_TYPE = {file_format.media_type: file_format for file_format in DOCUMENTS}
@@ -84,7 +90,7 @@ _SOURCE_CODE = FileFormat("text/plain", (), "data")
 
 
 def suffix_of(name: str) -> str:
-    """Return the suffix of a file name in small letters, as `PurePath` has it, in a fraction of the time."""
+    """Return a file name's suffix in lower case. This follows the rules of `PurePath`, but is much faster."""
     dot = name.rfind(".")
     return name[dot:].lower() if 0 < dot < len(name) - 1 else ""
 
@@ -108,7 +114,7 @@ def document_format(media_type: str, name: str | None) -> FileFormat | None:
 
 
 def note_suffixes(*readers: str) -> tuple[str, ...]:
-    """List the suffixes of notes in some syntaxes."""
+    """List the suffixes of the note formats that have one of the given readers."""
     return tuple(
         suffix for file_format in NOTES if file_format.reader in readers for suffix in file_format.suffixes
     )

@@ -1,4 +1,4 @@
-"""Heads of HTTP/1.1 messages (RFC 9112), for the clients of the control API and of blocks.
+"""Encoding and parsing of HTTP/1.1 message heads (RFC 9112), for the control API and block clients.
 
 http.client parses them with the mail package. Loading it takes a fifth of a command's time.
 """
@@ -26,7 +26,7 @@ def request_head(method: str, target: str, headers: Mapping[str, str]) -> bytes:
 
 
 class ReplyHead:
-    """Status, headers by their lower-case names, and the length of the body if the head states it.
+    """The parsed head of a reply: status, headers by lower-case name, and the body's length if stated.
 
     The constructor takes the bytes before `HEAD_END`, and raises BadReply.
     """

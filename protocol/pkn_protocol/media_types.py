@@ -1,4 +1,4 @@
-"""The table of media types and their suffixes. A system's own table differs, and may be absent."""
+"""The table of media types and their suffixes. The operating system's own table varies or is missing."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ _TYPE_BY_SUFFIX = {suffix: media_type for media_type, suffixes in _SUFFIXES.item
 
 
 def suffix_for(media_type: str) -> str:
-    """Return the usual suffix of a media type, with its dot; an empty text for an unknown type."""
+    """Return the usual suffix of a media type, with its dot, or an empty string for an unknown type."""
     name = media_type.partition(";")[0].strip().lower()
     suffixes = _SUFFIXES.get(_SYNONYMS.get(name, name))
     return suffixes[0] if suffixes else ""

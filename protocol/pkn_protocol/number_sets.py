@@ -1,7 +1,7 @@
-"""Sets of numbers as arrays.
+"""Set operations on numpy arrays of integers.
 
-What numpy has for them (`unique`, `isin`, `setdiff1d`) loads its masked arrays when it is first called: some
-30 ms, in which no other thread runs, just when two machines meet for the first time, and 1.3 MiB.
+numpy's own (`unique`, `isin`, `setdiff1d`) load its masked arrays at their first call. That takes 1.3 MiB,
+and blocks all other threads for some 30 ms just when two machines first meet.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ Number = TypeVar("Number", np.uint32, np.uint64, np.int64)
 
 
 def distinct(values: NDArray[Number]) -> NDArray[Number]:
-    """The numbers that occur, in ascending order."""
+    """Return the unique values in ascending order."""
     ordered = np.sort(values)
     is_first: NDArray[np.bool_] = np.ones(len(ordered), np.bool_)
     is_first[1:] = ordered[1:] != ordered[:-1]
@@ -24,7 +24,7 @@ def distinct(values: NDArray[Number]) -> NDArray[Number]:
 
 
 def are_among(values: NDArray[Number], wanted: NDArray[Number]) -> NDArray[np.bool_]:
-    """Which of the values are wanted ones."""
+    """Return a mask that tells for each of the `values` whether it occurs in `wanted`."""
     if not len(wanted):
         return np.zeros(len(values), np.bool_)
     ordered = np.sort(wanted)
@@ -34,7 +34,7 @@ def are_among(values: NDArray[Number], wanted: NDArray[Number]) -> NDArray[np.bo
 
 
 def without(values: NDArray[Number], others: NDArray[Number]) -> NDArray[Number]:
-    """The numbers that occur and are not among the others, in ascending order."""
+    """Return the unique values that do not occur in `others`, in ascending order."""
     unique = distinct(values)
     remaining: NDArray[Number] = unique[~are_among(unique, others)]
     return remaining

@@ -1,4 +1,4 @@
-"""Regular expressions that are compiled at their first use. A large class of letters takes milliseconds."""
+"""Regular expressions that are compiled at first use, since a large character class takes milliseconds."""
 
 from __future__ import annotations
 
@@ -17,5 +17,8 @@ class _LazyPattern:
 
 
 def lazy_pattern(pattern: str, flags: int = 0) -> re.Pattern[str]:
-    """Like `re.compile`. The result has a pattern's methods, but the functions of `re` do not take it."""
+    """Return a pattern like that of `re.compile`, which is compiled at its first use.
+
+    It has a pattern's methods, but the functions of `re` do not accept it.
+    """
     return cast("re.Pattern[str]", _LazyPattern(pattern, flags))

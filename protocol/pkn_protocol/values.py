@@ -36,7 +36,7 @@ def value_class(cls: type[T]) -> type[T]:
 
 
 def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool) -> type[T]:
-    # Otherwise `dataclass` would inspect the class to write one.
+    # Without a docstring, `dataclass` would inspect the class to write one.
     cls.__doc__ = cls.__doc__ or f"{cls.__name__}(...)"
     # Only a frozen class may extend a frozen one. The others are frozen below.
     extends_dataclass = frozen and dataclasses.is_dataclass(cls)
@@ -63,7 +63,7 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
     for name, method in methods.items():
         if name not in own_names:
             setattr(defined, name, method)
-    # Libraries read there what a dataclass can do.
+    # Libraries read these options to learn what a dataclass can do.
     options = defined.__dataclass_params__
     options.init, options.repr, options.eq, options.frozen = True, True, eq, frozen
     return cast("type[T]", defined)

@@ -1,9 +1,11 @@
-"""Which block is fetched from whom next, when there are several sources (SPEC, Transport, Several sources).
+"""Scheduling of a download from several sources, block by block (SPEC, Transport, Several sources).
 
-Sans-I/O: the owner says what is wanted and what has happened, and does what `next` tells it. Time is in
-seconds, passed in, and only goes forward. What a source sends is checked by the owner; here only presence,
-speed and silence count. A block is in flight from one source at a time: one that gives it up loses nothing,
-because the next goes on where it stopped.
+Sans-I/O: the caller says which blocks it wants and what has happened, and carries out what `next` returns.
+Times are passed in as seconds, and only go forward. The caller verifies the data. This module considers only
+availability, speed and silence.
+
+A block is in flight from one source at a time. A handover wastes nothing, because the next source resumes
+where the last one stopped.
 """
 
 from __future__ import annotations
@@ -20,59 +22,78 @@ from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.values import dataclass, value_class
 
 Source = TypeVar("Source")
-"""Told apart by hash and equality."""
+"""Any hashable value that identifies a source of blocks."""
 
 
 @value_class
 class Rules:
-    """Times in seconds."""
+    """The limits and timeouts of a `Schedule`. Times are in seconds."""
 
     per_source: int = 4
-    """In flight from one source: what a source allows a peer at a time (SPEC, Transport, Limits)."""
+    """The most blocks in flight from one source, which allows no more (SPEC, Transport, Limits)."""
     in_flight: int = 16
-    """In flight in all."""
+    """The most blocks in flight from all sources together."""
     first_window: int = 2
-    """For a source whose speed is not known yet."""
+    """The most blocks in flight from a source whose speed is not known yet."""
     in_flight_seconds: float = 0.5
-    """So much of a source's time is asked of it beforehand: less leaves a fast one idle between requests,
-    more leaves a slow one with blocks that others could bring."""
+    """The seconds of work that are requested from a source in advance.
+
+    Less leaves a fast source idle between requests. More leaves a slow one with blocks that others could
+    send.
+    """
     look_ahead: int = 32
-    """Blocks among which the rarest is chosen: enough for two who fetch the same to have something for each
-    other, and near enough in order to be read while it comes."""
+    """The number of next blocks among which the rarest is chosen.
+
+    It is large enough that two peers who download the same payload have blocks for each other. It is small
+    enough that the payload can be read while it arrives.
+    """
     low_water: int = 64
-    """A source is asked what it has when it is known to have fewer of the wanted blocks than this, or
-    not known to have the first one."""
+    """A source that is known to have fewer of the wanted blocks than this is asked which it has.
+
+    It is also asked if it is not known to have the first block.
+    """
     ask_again: float = 3.0
     most_ask_again: float = 60.0
-    """After a source had not a block: it may be fetching it itself. Doubled while it has nothing."""
+    """The bounds of the wait before a source is asked again about a block that it did not have.
+
+    It may be fetching that block itself. The wait doubles while the source has nothing.
+    """
     stall: float = 3.0
-    """Without a byte, after which another source gets the block: three retransmissions of a lost packet."""
+    """The time without a byte after which another source gets the block.
+
+    It allows for three retransmissions of a lost packet.
+    """
     most_stall: float = 96.0
-    """Where each who has the block gave it up before, one of them gets it back: after `stall`, doubled each
-    time. Two who are slower than `stall` allows would else take it from each other for ever."""
+    """The longest wait before a stalled block goes back to a source that gave it up before.
+
+    The wait begins at `stall` and doubles each time. Otherwise two sources that are slower than `stall`
+    allows would take the block from each other for ever.
+    """
     end_game: float = 2.0
-    """When nothing else is left to begin: so many times slower than another source would be now, and the
-    block is handed to that one."""
+    """A block is handed to another source if its own source is this many times slower.
+
+    This applies only when the other source has no further block to begin.
+    """
     overdue: float = 4.0
-    """The same for the block that a reader waits for, while there is other work."""
+    """Like `end_game`, for the block that a reader waits for. It applies even while there is other work."""
     margin: float = 0.25
-    """Less time than this is not worth a new request."""
+    """The least time that a handover must save to be worth a new request."""
     busy: float = 1.0
     most_busy: float = 16.0
-    """A source that gives no further block now is left alone so long, doubled with each refusal in a row."""
+    """The bounds of the backoff for a busy source. The backoff doubles with each refusal in a row."""
     most_refusals: int = 10
-    """In a row, without a byte in between: after one and a half minutes a source counts as gone, too."""
+    """A source is dropped after this many refusals without a byte in between, which take about 90 s."""
     first_backoff: float = 0.25
     most_backoff: float = 8.0
     most_failures: int = 5
-    """In a row, after which a source counts as gone until it joins again."""
+    """A source is dropped after this many failures in a row, until it joins again."""
     most_lead: int = 128
-    """Of the next blocks, so many at most are left to others by a source that had to give some up."""
+    """The most upcoming blocks that a source leaves to others after it had to give some up."""
 
 
 @value_class
 class AskHolder(Generic[Source]):
-    """Ask a source which of these it has; answer with `told`."""
+    """An instruction to ask a source which of the blocks it has. Report its answer with `Schedule.told`."""
 
     source: Source
     cids: tuple[Cid, ...]
@@ -80,7 +101,10 @@ class AskHolder(Generic[Source]):
 
 @value_class
 class FetchFrom(Generic[Source]):
-    """Fetch a block; answer with `came` or `lost`, in between with `moved`."""
+    """An instruction to fetch a block from a source.
+
+    Report progress with `Schedule.moved`, and the outcome with `Schedule.came` or `Schedule.lost`.
+    """
 
     source: Source
     cid: Cid
@@ -88,25 +112,27 @@ class FetchFrom(Generic[Source]):
 
 @value_class
 class GiveUp(Generic[Source]):
-    """Stop a fetch, and answer with `lost`; another source will go on."""
+    """An instruction to cancel a fetch, which another source will resume. Report it with `Schedule.lost`."""
 
     source: Source
     cid: Cid
 
 
 class Loss(Enum):
-    """Why a fetch brought nothing."""
+    """The reason why a fetch ended without its block."""
 
     ABSENT = auto()
-    """The source has not got it, or not for us."""
+    """The source does not have the block, or does not give it to this peer."""
     BUSY = auto()
     BROKEN = auto()
     GIVEN_UP = auto()
-    """Because we said so."""
+    """The caller cancelled the fetch, as a `GiveUp` told it to."""
 
 
 @dataclass(slots=True)
 class _BlockFetch:
+    """The progress of one block that is being fetched. Sizes are in bytes."""
+
     size: int
     began_at: float
     last_progress_at: float
@@ -116,47 +142,58 @@ class _BlockFetch:
 
 @dataclass(slots=True)
 class _SourceState:
+    """The known blocks, running fetches, speed and backoff of one source."""
+
     preference: float
     assumed_to_have_all: bool
     window: int
     available: set[Cid] = field(default_factory=set)
     missing: dict[Cid, float] = field(default_factory=dict)
-    """Blocks that it had not, and when it said so."""
+    """The blocks that the source did not have, each with the time at which it said so."""
     abandoned: set[Cid] = field(default_factory=set)
-    """Blocks that it gave up: others come first."""
+    """The blocks whose fetch from this source was given up. Other sources are preferred for them."""
     awaiting_answer: bool = False
     ask_interval: float = 0.0
     fetches: dict[Cid, _BlockFetch] = field(default_factory=dict)
     read_ahead: int = 0
-    """How far ahead of the reader it works. Doubled with each block that it gives up, one less with each that
-    it brings: a source that answers late would else lose every block before its first byte."""
+    """The number of blocks by which this source works ahead of the reader.
+
+    It doubles with each block that is given up, and shrinks by one with each that arrives. Otherwise a source
+    that answers late would lose every block before its first byte.
+    """
     recent_bytes: float = 0.0
     recent_seconds: float = 0.0
-    """Bytes and seconds, the older the less. Summed apart: blocks that are noticed together take no time, and
-    a mean of their speeds would be a hundred times too high."""
+    """Sums of received bytes and of their seconds, in which older blocks weigh less.
+
+    They are summed apart, because blocks that are noticed together seem to take no time. A mean of their
+    speeds would be a hundred times too high.
+    """
     measured_at: float = 0.0
     failures: int = 0
     refusals: int = 0
     refusals_since_data: int = 0
-    """Refusals since a byte came, also one of what was asked for before the last refusal."""
+    """Refusals since the last byte arrived, even a byte that was requested before the last refusal."""
     not_before: float = 0.0
 
     @property
     def rate(self) -> float | None:
-        """Bytes a second, all of its flights together."""
+        """The bytes per second of all its fetches together, or None before the first measurement."""
         return self.recent_bytes / self.recent_seconds if self.recent_seconds else None
 
 
 class Schedule(Generic[Source]):
-    """One payload's transfer. `want` gives the blocks that are missing, in the order in which they are read;
-    they need not be all, the owner moves the window on."""
+    """The scheduler of one payload's download, which assigns its missing blocks to sources.
+
+    `want` sets the missing blocks in reading order. They may be only a window of the payload, which the
+    caller moves forward.
+    """
 
     def __init__(self, rules: Rules | None = None) -> None:
         self._rules = rules or Rules()
         self._wanted_sizes: dict[Cid, int] = {}
         self._sources: dict[Source, _SourceState] = {}
         self._hand_back_counts: dict[Cid, int] = {}
-        """How often a block went back to somebody who had given it up."""
+        """How often each block went back to a source that had given it up."""
 
     @property
     def sources(self) -> Collection[Source]:
@@ -167,7 +204,7 @@ class Schedule(Generic[Source]):
         return sum(len(state.fetches) for state in self._sources.values())
 
     def is_hopeless(self, now: float) -> bool:
-        """Nobody who is here has, or may yet turn out to have, a block that is wanted."""
+        """Tell whether no current source has a wanted block, or may still turn out to have one."""
         for state in self._sources.values():
             if state.fetches or state.awaiting_answer:
                 return False
@@ -176,7 +213,7 @@ class Schedule(Generic[Source]):
         return True
 
     def want(self, blocks: Sequence[tuple[Cid, int]]) -> None:
-        """What is missing now, as (block, bytes), in order; replaces what was wanted before."""
+        """Replace the list of missing blocks. Each is a pair of id and size in bytes, in reading order."""
         self._wanted_sizes = dict(blocks)
         for cid in self._hand_back_counts.keys() - self._wanted_sizes.keys():
             del self._hand_back_counts[cid]
@@ -187,8 +224,10 @@ class Schedule(Generic[Source]):
                 del state.missing[cid]
 
     def join(self, source: Source, *, preference: float = 0.0, assumed: bool = False) -> None:
-        """A source is there; those of lower `preference` get work first. `assumed`: it is fetched from
-        without asking what it has."""
+        """Add a source. Sources with a lower `preference` get work first.
+
+        With `assumed`, blocks are fetched from it without asking which it has.
+        """
         if source not in self._sources:
             rules = self._rules
             self._sources[source] = _SourceState(
@@ -196,11 +235,14 @@ class Schedule(Generic[Source]):
             )
 
     def leave(self, source: Source) -> None:
-        """A source is gone; what was in flight from it is free for others, and is not answered any more."""
+        """Remove a source. Its running fetches become free for others, and need no further report."""
         self._sources.pop(source, None)
 
     def told(self, source: Source, cids: Sequence[Cid], held: Sequence[bool], now: float) -> None:
-        """The answer to `Ask`; a source that could not answer is told to have none (`held` empty)."""
+        """Record a source's answer to `AskHolder`: `held` says for each block whether the source has it.
+
+        Pass an empty `held` if the source could not answer. It then counts as having none.
+        """
         state = self._sources.get(source)
         if state is None:
             return
@@ -213,7 +255,8 @@ class Schedule(Generic[Source]):
         )
         for cid, has in zip(cids, held, strict=True):
             if cid not in self._wanted_sizes:
-                # The reader has jumped since. Counted towards `low_water`, these would stop all asking.
+                # The reader has jumped since. If such blocks counted towards `low_water`, they would stop all
+                # asking.
                 continue
             if has:
                 state.available.add(cid)
@@ -223,7 +266,7 @@ class Schedule(Generic[Source]):
                 state.missing[cid] = now
 
     def moved(self, source: Source, cid: Cid, received: int, now: float) -> None:
-        """A source has sent so many bytes of a block so far."""
+        """Record a fetch's progress: the source has sent `received` bytes of the block so far."""
         state = self._sources.get(source)
         if state is None:
             return
@@ -233,7 +276,7 @@ class Schedule(Generic[Source]):
             state.refusals_since_data = 0
 
     def came(self, source: Source, cid: Cid, fetched: int, now: float) -> None:
-        """A block is here and good; `fetched` bytes of it came from this source."""
+        """Record that a block has arrived and is valid. This source sent `fetched` bytes of it."""
         self._wanted_sizes.pop(cid, None)
         self._hand_back_counts.pop(cid, None)
         for other in self._sources.values():
@@ -245,7 +288,8 @@ class Schedule(Generic[Source]):
         was_leaving = math.isinf(state.not_before)
         state.failures = state.refusals_since_data = 0
         if was_leaving or not state.refusals or state.not_before <= now:
-            # Otherwise it was asked for before the refusal, and says nothing about what may be had next.
+            # Otherwise the block was requested before the refusal, and does not show that the source is free
+            # again.
             state.refusals = 0
             state.not_before = 0.0
         if fetch is None:
@@ -263,7 +307,7 @@ class Schedule(Generic[Source]):
             state.window = max(1, min(self._rules.per_source, ideal_window))
 
     def lost(self, source: Source, cid: Cid, loss: Loss, now: float) -> None:
-        """A fetch ended without the block."""
+        """Record that a fetch ended without its block. A source that fails too often is removed."""
         state = self._sources.get(source)
         if state is None:
             return
@@ -273,7 +317,8 @@ class Schedule(Generic[Source]):
         if state.failures >= rules.most_failures or state.refusals_since_data >= rules.most_refusals:
             state.not_before = math.inf
         if math.isinf(state.not_before) and not state.fetches:
-            # Not while another block is on its way from there: nobody else may fetch that one too.
+            # The source stays while it is sending another block, or a second source would fetch that block
+            # too.
             self.leave(source)
 
     def _record_loss(self, state: _SourceState, cid: Cid, loss: Loss, now: float) -> None:
@@ -301,7 +346,7 @@ class Schedule(Generic[Source]):
         state.not_before = now + _backoff_seconds(rules.first_backoff, state.failures - 1, rules.most_backoff)
 
     def next(self, now: float) -> list[AskHolder[Source] | FetchFrom[Source] | GiveUp[Source]]:
-        """What to do now; call it again whenever something happened, and a few times a second."""
+        """Return the instructions to carry out now. Call this after each event, and a few times a second."""
         return [*self._plan_handovers(now), *self._plan_availability_checks(now), *self._plan_fetches(now)]
 
     def _plan_availability_checks(self, now: float) -> Iterator[AskHolder[Source]]:
@@ -323,13 +368,14 @@ class Schedule(Generic[Source]):
                 yield AskHolder(source, tuple(unknown))
 
     def _should_ask_about(self, state: _SourceState, cid: Cid, now: float) -> bool:
+        """Tell whether a source was never asked about a block, or denied having it long enough ago."""
         if cid in state.available:
             return False
         reported_at = state.missing.get(cid)
         return reported_at is None or now - reported_at >= state.ask_interval
 
     def _may_have(self, state: _SourceState, cid: Cid) -> bool | None:
-        """None: it was not asked yet."""
+        """Tell whether a source has a block, or is assumed to. Return None if it was not asked yet."""
         if cid in state.missing:
             return False
         return True if cid in state.available or state.assumed_to_have_all else None
@@ -345,7 +391,7 @@ class Schedule(Generic[Source]):
         in_flight = {cid for state in self._sources.values() for cid in state.fetches}
         unassigned = [cid for cid in self._wanted_sizes if cid not in in_flight]
         free_slots = self._rules.in_flight - len(in_flight)
-        # One after the other, the faster first, so that a few blocks do not all go to one source.
+        # Round robin, the fastest source first, so that a few blocks do not all go to one source.
         ready.sort(key=lambda pair: (pair[1].preference, -(pair[1].rate or 0.0)))
         while ready and unassigned and free_slots > 0:
             still_ready = []
@@ -362,7 +408,10 @@ class Schedule(Generic[Source]):
             ready = still_ready
 
     def _choose_block(self, state: _SourceState, unassigned: Sequence[Cid], now: float) -> Cid | None:
-        """The rarest of the next blocks that a source has beyond its lead; of equally rare ones the first."""
+        """Choose the rarest of the next blocks that a source has beyond its `read_ahead`.
+
+        Of equally rare blocks the first wins.
+        """
         best: Cid | None = None
         furthest: Cid | None = None
         fewest_holders = considered = skipped = 0
@@ -392,6 +441,7 @@ class Schedule(Generic[Source]):
         return best or furthest
 
     def _plan_handovers(self, now: float) -> Iterator[GiveUp[Source]]:
+        """Give up the fetches that have stalled or are too slow, if another source can take them over."""
         if len(self._sources) < 2:
             return
         in_flight = {cid for state in self._sources.values() for cid in state.fetches}
@@ -427,7 +477,7 @@ class Schedule(Generic[Source]):
                         break
 
     def _hand_back_timeout(self, cid: Cid) -> float:
-        """Seconds of silence after which a block goes back to a source that gave it up."""
+        """Return the seconds of silence after which a block goes back to a source that gave it up."""
         rules = self._rules
         return _backoff_seconds(rules.stall, self._hand_back_counts.get(cid, 0), rules.most_stall)
 
@@ -461,7 +511,7 @@ class Schedule(Generic[Source]):
 
     @staticmethod
     def _estimate_speed(state: _SourceState, fetch: _BlockFetch, now: float) -> float:
-        """Bytes a second of one flight, as far as can be told."""
+        """Estimate the bytes per second of one fetch."""
         elapsed = now - fetch.began_at
         if fetch.received and elapsed > 0:
             return fetch.received / elapsed

@@ -1,4 +1,4 @@
-"""Messages to bytes and back, over the tables of all families (SPEC, Channel)."""
+"""Encoding and decoding of peer messages, by the tables in `families` (SPEC, Channel)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _NAME_BY_CLASS: dict[type, str] = {row.kind: name for name, row in _ALL_ROWS}
 
 
 def encode_message(envelope: m.Envelope) -> bytes:
-    """Write a message as a frame."""
+    """Encode a message as one frame."""
     name = _NAME_BY_CLASS[type(envelope.message)]
     fields = _ROW_BY_NAME[name].write(envelope.message)
     fields["t"] = name
@@ -38,8 +38,9 @@ def encode_message(envelope: m.Envelope) -> bytes:
 
 
 def decode_message(frame: bytes, stage: Stage) -> m.Envelope:
-    """Read the message in a frame. An unknown type gives `Unsupported`: the caller answers it if it is a
-    request, and ignores it otherwise.
+    """Decode the message in a frame.
+
+    An unknown type gives `Unsupported`. The caller answers it if it is a request, and ignores it otherwise.
 
     Raises:
         ChannelError: too long, not canonical, a field is wrong, or the type is not allowed at this stage.

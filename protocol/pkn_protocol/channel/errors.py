@@ -1,4 +1,4 @@
-"""What ends a connection, and whose fault it is (SPEC, Channel)."""
+"""The errors that end a connection, and their close codes (SPEC, Channel)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,11 @@ from enum import IntEnum
 
 
 class CloseCode(IntEnum):
-    """Goes over the wire in `close`, and as the WebSocket's close code (RFC 6455 leaves 4000 to 4999)."""
+    """The reason why a connection ends.
+
+    It is sent in the message `close`, and as the WebSocket's close code. RFC 6455 leaves 4000 to 4999 to
+    applications.
+    """
 
     GOING_AWAY = 4000
     BAD_MESSAGE = 4001
@@ -26,7 +30,7 @@ class CloseCode(IntEnum):
 
 
 class ChannelError(Exception):
-    """The peer broke the protocol, or cannot be spoken with; `code` and `reason` are sent to it."""
+    """The peer broke the protocol, or the connection cannot go on. The peer is sent `code` and `reason`."""
 
     def __init__(self, code: CloseCode, reason: str) -> None:
         super().__init__(reason)
@@ -35,7 +39,7 @@ class ChannelError(Exception):
 
 
 class WrongDevice(ChannelError):
-    """The certificate at a dialled address is that of `device`, and another was expected."""
+    """The certificate at a dialled address belongs to `device`, but another device was expected."""
 
     def __init__(self, device: bytes) -> None:
         super().__init__(CloseCode.WRONG_DEVICE, "another device answers at this address")

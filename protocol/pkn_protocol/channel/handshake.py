@@ -1,4 +1,4 @@
-"""The handshake: who is at the other end, proved to both (SPEC, Channel, Handshake).
+"""The handshake, in which each side of a connection proves its identity (SPEC, Channel, Handshake).
 
     client                                server
       hello  ------------------------------>
@@ -36,8 +36,12 @@ SERVER = b"server"
 
 @value_class
 class Local:
-    """This end: its keys, its `device` record, the SHA-256 of its certificate, the port on which it gives
-    blocks (0: none), and the versions that it speaks."""
+    """This side's identity and settings for a handshake.
+
+    `device_record` is its encoded `device` record, and `certificate` the SHA-256 of its certificate. It
+    serves blocks on `port`, or on none if that is 0. It speaks the protocol versions from `least_version` to
+    `greatest_version`.
+    """
 
     author: AuthorId
     device_key: Ed25519Key
@@ -63,9 +67,12 @@ class Local:
 
 @value_class
 class PeerAuthenticated:
-    """The other end is proved. `transcript` (32 bytes) is the same on both sides and on no other
-    connection; `token` opens the peer's blocks over HTTP at `port`, where `certificate` (SHA-256) is
-    shown."""
+    """The result of a successful handshake: the proven identity of the peer.
+
+    The 32 bytes of `transcript` are the same on both sides, and unique to this connection. `token` gives
+    access to the peer's blocks over HTTP at `port`. `certificate` is the SHA-256 of the certificate that the
+    peer shows there.
+    """
 
     device: DeviceId
     author: AuthorId
@@ -79,9 +86,12 @@ class PeerAuthenticated:
 
 
 class ClientHandshake:
-    """The dialling side. `certificate` (SHA-256) and `certificate_key` are what TLS showed; `expected` the
-    device that was meant; `token` opens this side's blocks; `known` gives the `device` record of that key, if
-    it is held here: it is asked once, when the proof is made. `person` is the author who was meant."""
+    """The handshake's state machine for the side that dials.
+
+    `certificate` (a SHA-256) and `certificate_key` are those that TLS showed. `expected` is the device that
+    must answer, and `person` its author. `token` gives the peer access to this side's blocks. `known` returns
+    the server's `device` record if it is stored here. It is called once, when the proof is made.
+    """
 
     def __init__(
         self,
@@ -110,10 +120,11 @@ class ClientHandshake:
         self._version = 0
 
     def start(self) -> Message:
+        """Return the first message to send."""
         return self._hello
 
     def receive(self, message: Message) -> Message | PeerAuthenticated:
-        """The next message to send, or who the peer is.
+        """Handle a message of the server. Return the next message to send, or at the end the proven peer.
 
         Raises:
             ChannelError: with what to send as close code and reason.
@@ -131,7 +142,7 @@ class ClientHandshake:
     def _on_hello(self, hello: Hello) -> Message:
         if hello.device != self._certificate_key or hello.certificate != self._certificate:
             raise ChannelError(CloseCode.WRONG_DEVICE, "the hello is of another device than the certificate")
-        # Before the proof: after it the other side would remember this device, and dial it.
+        # Check this before the proof, since afterwards the other side would remember this device and dial it.
         if self._expected_author not in (None, hello.author):
             raise ChannelError(CloseCode.WRONG_DEVICE, "the device there belongs to another person")
         self._version = _common_version(self._hello, hello)
@@ -158,7 +169,7 @@ class ClientHandshake:
 
 
 class ServerHandshake:
-    """The listening side."""
+    """The handshake's state machine for the side that listens."""
 
     def __init__(self, local: Local, *, nonce: bytes, token: bytes) -> None:
         self._local = local
@@ -169,7 +180,7 @@ class ServerHandshake:
         self._version = 0
 
     def receive(self, message: Message) -> tuple[Message, PeerAuthenticated | None]:
-        """The message to send, and with the last one who the peer is.
+        """Handle a message of the client. Return the reply, and with the last reply the proven peer.
 
         Raises:
             ChannelError: with what to send as close code and reason.
@@ -205,7 +216,7 @@ def transcript_of(client: Hello, server: Hello) -> bytes:
 
 
 def signed_message(role: bytes, transcript: bytes, client: Hello, server: Hello) -> bytes:
-    """What a side signs: domain, role, both device keys, both authors, both nonces, the transcript."""
+    """Build the bytes that a side signs: domain, role, both devices, authors and nonces, and transcript."""
     return b"".join(
         (
             _DOMAIN,
@@ -261,8 +272,10 @@ def _check_signature(hello: Hello, message: bytes, signature: bytes) -> None:
 
 
 def _reusable_device_record(hello: Hello, block: bytes | None) -> Record | None:
-    """What is held of the device of a hello, if it is of the same author still: to a device key that was kept
-    with a new author key the record of the old one does not belong."""
+    """Return the stored `device` record in `block`, or None unless it is valid for the hello.
+
+    A device may keep its key and get a new author key. The record of its old author is then not used.
+    """
     try:
         return None if block is None else _verify_device_record(hello, block)
     except ChannelError:
@@ -270,7 +283,7 @@ def _reusable_device_record(hello: Hello, block: bytes | None) -> Record | None:
 
 
 def _verify_device_record(hello: Hello, block: bytes) -> Record:
-    """The valid `device` record that joins the author and device of a hello."""
+    """Decode a `device` record, and verify that it binds the hello's device to the hello's author."""
     try:
         record = decode_record(block)
         verify_record(record)

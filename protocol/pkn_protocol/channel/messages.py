@@ -1,4 +1,4 @@
-"""The messages of a peer channel: typed, bounded, strictly decoded (SPEC, Channel).
+"""The typed messages that peers exchange. All are bounded and strictly decoded (SPEC, Channel).
 
 A message is a DAG-CBOR map with its type in `t`, a request's number in `q` or the number it replies to in
 `r`, and the fields of its type. Unknown fields are ignored, for later versions.
@@ -16,19 +16,20 @@ from pkn_protocol.values import value_class
 
 MAX_FETCHED_RECORDS = 256
 MAX_PARTS = 4096
-"""Groups, asks or parts in one message of a comparison."""
+"""The most groups, asks or parts in one message of a comparison."""
 MAX_PERIODS = 256
-"""Of one group; rows of more periods make several groups."""
+"""The most periods in one group. Rows of more periods make several groups."""
 MAX_DATA_BYTES = 256 * 1024
-"""Data in one message of a comparison; with what names it the message stays within its limit."""
+"""The most data in one message of a comparison. It leaves room for the message's other fields."""
 MAX_RECORD_BYTES = 224 * 1024
-"""Blocks in one `records`, `push` or `blocks`; with the envelope they stay within its limit."""
+"""The most bytes of blocks in one `records`, `push` or `blocks`. It leaves room for the envelope."""
 MAX_ANNOUNCED_IDS = 2048
-"""Short ids in one `announce`: 16 KiB."""
+"""The most short ids in one `announce`, which make 16 KiB."""
 MAX_ANNOUNCED_AUTHORS = 256
 MAX_HOPS = 255
 ROOT_BYTES = 16
 MAX_IDS_PER_REQUEST = 256
+"""The most ids in one `Have`, `Arrived` or `Get`, and so the most entries in its reply."""
 SMALL_BLOCK_BYTES = 64 * 1024
 """A larger block travels over HTTP only."""
 MAX_HITS = 200
@@ -48,8 +49,12 @@ REASON_BYTES = 256
 
 @value_class
 class Hello:
-    """Opens the handshake on both sides: the range of versions spoken, keys, a nonce of 32 bytes; the
-    SHA-256 of the certificate and the port under which blocks can be had (0: none)."""
+    """The first message of the handshake, which both sides send.
+
+    It has the sender's range of protocol versions, its keys, and a nonce of 32 bytes. `agent` names its
+    program, and `certificate` is the SHA-256 of its certificate. It serves blocks on `port`, or on none if
+    that is 0.
+    """
 
     least_version: int
     greatest_version: int
@@ -63,8 +68,11 @@ class Hello:
 
 @value_class
 class Proof:
-    """The client's signature over the transcript, its `device` record, the token for its blocks; and whether
-    it holds the server's `device` record, which then need not be sent."""
+    """The client's proof of identity: its signature over the transcript, and its `device` record.
+
+    `token` gives access to the client's blocks. `knows` says that the client has the server's `device`
+    record, which then need not be sent.
+    """
 
     signature: bytes
     device_record: bytes
@@ -74,8 +82,10 @@ class Proof:
 
 @value_class
 class Welcome:
-    """The server's signature, its `device` record (empty: the client holds it), and the token for blocks over
-    HTTP."""
+    """The last message of the handshake: the server's signature and its `device` record.
+
+    The record is empty if the client has it already. `token` gives access to the server's blocks over HTTP.
+    """
 
     signature: bytes
     device_record: bytes
@@ -84,23 +94,30 @@ class Welcome:
 
 @value_class
 class Close:
+    """A notice that the sender ends the connection. `code` is a `CloseCode`."""
+
     code: int
     reason: str
 
 
 @value_class
 class Ping:
-    """A request; answered by `Pong` at once."""
+    """A request for a sign of life. The receiver answers with `Pong` at once."""
 
 
 @value_class
 class Pong:
+    """The reply to `Ping`."""
+
     pass
 
 
 @value_class
 class WantEntry:
-    """An author by its keyed 8-byte hash, and the lowest (time, id) that is wanted of it."""
+    """One author in a `Want`, named by a keyed 8-byte hash.
+
+    `floor` is the lowest (time, id) of the author's records that the sender wants.
+    """
 
     author: bytes
     floor: tuple[int, Cid] | None = None
@@ -108,7 +125,11 @@ class WantEntry:
 
 @value_class
 class Want:
-    """Which authors are wanted: version `number`, whole (`base` 0) or as changes to version `base`."""
+    """The sender's subscription: the list of authors whose records it wants.
+
+    `number` is the list's version. It is complete if `base` is 0, and otherwise has the changes to version
+    `base`. With `more` the next message continues it.
+    """
 
     number: int
     base: int
@@ -120,26 +141,31 @@ class Want:
 
 
 MAX_LEADS = 1024
-"""Friends that one person names to a partner."""
+"""The most friends that one person names to a peer in `Leads`."""
 
 
 @value_class
 class Leads:
-    """The sender's friends who have public items. The receiver may want them from the sender."""
+    """A list of the sender's friends who have public items. The receiver may sync these from the sender."""
 
     authors: tuple[AuthorId, ...]
 
 
 @value_class
 class Circles:
-    """Proofs of membership, one a circle's epoch, in random order."""
+    """The sender's proofs of membership in circles: one for each epoch's key, in random order."""
 
     proofs: tuple[bytes, ...]
 
 
 @value_class
 class Compare:
-    """Begins comparison `number` at an instant, over the wants of these versions; `root` of all rows."""
+    """The start of a comparison, in which two peers find out which records each is missing.
+
+    `number` identifies the comparison in all its messages, and `at` is its instant in ms. `mine` and `yours`
+    are the versions of the sender's and the receiver's `Want`. `root` is a hash of all rows. A row sums up
+    one author's records in one scope and period.
+    """
 
     number: int
     at: int
@@ -150,32 +176,37 @@ class Compare:
 
 @value_class
 class Same:
+    """The answer to `Compare` if both sides have the same rows. It ends the comparison."""
+
     number: int
 
 
 @value_class
 class Stale:
-    """The comparison named a version of a want that is no longer, or not yet, the one here."""
+    """The answer to `Compare` if it named a version of a `Want` that is not current for the responder."""
 
     number: int
 
 
 class Form(IntEnum):
-    """What the data of a set of rows or ids is."""
+    """The encoding in which a comparison sends a set of rows or ids."""
 
     CODE = 0
-    """Symbols of 17 bytes, the next of its stream."""
+    """The next symbols of the set's rateless code, 17 bytes each."""
     SHORT = 1
-    """All of it: 8 bytes each."""
+    """The complete set, 8 bytes for each row or id."""
     WHOLE = 2
-    """All of it: the digests of ids, 32 bytes each; for ids whose short ids collide."""
+    """The complete set as digests of 32 bytes each. It is used if short ids collide."""
     PRINT = 3
-    """A hash of all of it, 16 bytes."""
+    """A fingerprint of the complete set, 16 bytes."""
 
 
 @value_class
 class Rows:
-    """The responder's rows, `total` in all: the next symbols of their code, or their list (SHORT)."""
+    """The responder's rows in a comparison, sent if the two sides differ.
+
+    `total` counts all its rows. `data` has the next symbols of their code, or their list if `form` is SHORT.
+    """
 
     number: int
     total: int
@@ -186,7 +217,7 @@ class Rows:
 
 @value_class
 class MoreRows:
-    """Asks for that many more symbols of the rows' code, or with 0 for their list."""
+    """The initiator's demand for `count` more symbols of the rows' code, or with 0 for their list."""
 
     number: int
     count: int
@@ -194,7 +225,10 @@ class MoreRows:
 
 @value_class
 class Group:
-    """Rows of one author in one scope that differ, and their ids on the sender's side, `total` in all."""
+    """The sender's record ids in the differing rows of one author and scope.
+
+    `total` counts the ids, and `data` encodes them in `form`.
+    """
 
     scope: bytes
     author: bytes
@@ -206,8 +240,11 @@ class Group:
 
 @value_class
 class Groups:
-    """The initiator's groups, numbered from 0 on over all messages; `rows` are the first 4 bytes of the items
-    of those rows that the responder has and the initiator has not, or not so."""
+    """The initiator's record ids in the rows that differ, as groups.
+
+    Groups are numbered from 0, across all messages. `rows` names the responder's rows that the initiator
+    lacks or has with other contents, each by the first 4 bytes of its hash.
+    """
 
     number: int
     rows: bytes
@@ -217,7 +254,7 @@ class Groups:
 
 @value_class
 class IdsAsk:
-    """Of group number `group`: `count` more symbols, or (count 0) another form of its ids."""
+    """One demand in `MoreIds`: `count` more symbols of a group, or with 0 its ids in another `form`."""
 
     group: int
     form: Form
@@ -226,6 +263,8 @@ class IdsAsk:
 
 @value_class
 class MoreIds:
+    """The responder's demand for more data on the groups whose differences it cannot work out yet."""
+
     number: int
     asks: tuple[IdsAsk, ...]
     more: bool = False
@@ -233,7 +272,7 @@ class MoreIds:
 
 @value_class
 class Part:
-    """Of group number `group`: what follows of its data in a form."""
+    """Further data of the group with the number `group`, encoded in `form`."""
 
     group: int
     form: Form
@@ -242,7 +281,7 @@ class Part:
 
 @value_class
 class Parts:
-    """The initiator's answer to `MoreIds`."""
+    """The initiator's answer to `MoreIds`, with further data of its groups."""
 
     number: int
     parts: tuple[Part, ...]
@@ -251,7 +290,7 @@ class Parts:
 
 @value_class
 class RowIds:
-    """All ids of a row that the other side does not have."""
+    """All record ids in a row that the other side does not have at all."""
 
     scope: bytes
     author: bytes
@@ -262,7 +301,7 @@ class RowIds:
 
 @value_class
 class Lacks:
-    """Ends a comparison: what the responder holds and the initiator lacks."""
+    """The last message of a comparison: the ids of the responder's records that the initiator is missing."""
 
     number: int
     groups: tuple[Part, ...]
@@ -272,21 +311,22 @@ class Lacks:
 
 @value_class
 class ShortIds:
-    """Records of one author, by its hash, named by short ids."""
+    """The short ids of some records by one author. `author` is that author's hash."""
 
     author: bytes
     shorts: tuple[ShortId, ...]
 
 
 MAX_THROUGH_STEPS = 3
-"""Connections over which an item is fetched. A query's two hops find what a third person wrote."""
+"""The most connections over which an item is fetched. A query's two hops find a third person's items."""
 
 
 @value_class
 class Through:
-    """A request for a public item as it is now. The receiver may ask on, with one of the `steps` less.
+    """The part of a `Fetch` that asks for a public item's current state, even from further peers.
 
-    With `content` it first fetches the payload. `whole` asks for all heads and the comments too.
+    The receiver may forward the request with `steps` reduced by one. With `content` it first fetches the
+    payload. `whole` asks for all heads and the comments too.
     """
 
     item: Cid
@@ -297,8 +337,11 @@ class Through:
 
 @value_class
 class Fetch:
-    """A request for records, by id or by author and short id; `devices` asks for the `device` records of
-    their authors too. With `through`, the one id is a version of that item."""
+    """A request for records, by id or by author and short id. The reply is `Records`.
+
+    `devices` asks for the `device` records of their authors too. With `through`, the only id is a version of
+    that item.
+    """
 
     ids: tuple[Cid, ...] = ()
     devices: bool = False
@@ -308,8 +351,11 @@ class Fetch:
 
 @value_class
 class Records:
-    """Blocks of records; a retracted id is answered with its retraction. `missing` are ids that are not held
-    or not for the asker; short ids without a record are passed over."""
+    """The reply to `Fetch`, with encoded records. A retracted id is answered with its retraction.
+
+    `missing` has the ids that the sender does not have, or that the requester may not see. Short ids without
+    a record are skipped.
+    """
 
     blocks: tuple[bytes, ...]
     missing: tuple[Cid, ...] = ()
@@ -317,15 +363,17 @@ class Records:
     age_ms: int = 0
     """For `through`: the time since the sender's copy was confirmed."""
     lacks: str = ""
-    """For `through`: the reason why the sender has not got the content."""
+    """For `through`: the reason why the sender does not have the content."""
     whole: bool = False
-    """For `through`: the blocks are the item's state, so that absent records have left it."""
+    """For `through`: the blocks are the item's complete state, so absent records no longer belong to it."""
 
 
 @value_class
 class Push:
-    """New records of one author, for those who want it. `hops`: from whoever published them to the receiver;
-    0: not known."""
+    """New records of one author, sent in full to a peer that wants that author.
+
+    `hops` counts the connections from their publisher to the receiver, and is 0 if unknown.
+    """
 
     author: bytes
     blocks: tuple[bytes, ...]
@@ -334,7 +382,7 @@ class Push:
 
 @value_class
 class Announced:
-    """New records of one author that the sender has; `hops` as in a push of them."""
+    """One author's entry in `Announce`: the short ids of new records. `hops` is as in `Push`."""
 
     author: bytes
     shorts: tuple[ShortId, ...]
@@ -343,13 +391,13 @@ class Announced:
 
 @value_class
 class Announce:
-    """New records that the receiver may have in full for a `graft`."""
+    """A notice that the sender has new records. The receiver can ask for them with `Graft`."""
 
     lists: tuple[Announced, ...]
 
 
 class Tree(IntEnum):
-    """Whose next records a link is to carry in full, or to carry no more."""
+    """The authors whose future records a `Graft` or `Prune` applies to: none, one or all."""
 
     NOBODY = 0
     AUTHOR = 1
@@ -358,7 +406,10 @@ class Tree(IntEnum):
 
 @value_class
 class Graft:
-    """Asks for announced records of an author, none or more, and for the next ones in full as `tree` says."""
+    """A demand for an author's announced records, and for future records in full (Plumtree).
+
+    `shorts` may be empty. `tree` says whose future records the receiver should push.
+    """
 
     author: bytes
     shorts: tuple[ShortId, ...]
@@ -367,7 +418,10 @@ class Graft:
 
 @value_class
 class Prune:
-    """Of the author's next records ids are enough, or of everybody's."""
+    """A demand to announce future records instead of pushing them (Plumtree).
+
+    `tree` says whether this applies to `author` alone or to everybody.
+    """
 
     author: bytes
     tree: Tree
@@ -375,14 +429,20 @@ class Prune:
 
 @value_class
 class Grants:
-    """Grants of the sender's circles, for members."""
+    """Encoded grants for members of the sender's circles.
+
+    A grant is a circle's key, encrypted for one member.
+    """
 
     blocks: tuple[bytes, ...]
 
 
 @value_class
 class Own:
-    """Records of a person's own state, for their other devices. With `more` the batch goes on."""
+    """Records of a person's own state, sent only to their other devices.
+
+    With `more` the next message continues the batch.
+    """
 
     blocks: tuple[bytes, ...]
     more: bool = False
@@ -390,7 +450,7 @@ class Own:
 
 @value_class
 class Refused:
-    """Records that were not taken; they are left out of this connection's sums."""
+    """A notice that the sender rejected these records. Comparisons on this connection leave them out."""
 
     ids: tuple[Cid, ...]
     reason: str
@@ -398,20 +458,27 @@ class Refused:
 
 @value_class
 class Have:
-    """A request: which of these blocks are held, and may be had?"""
+    """A request to say which of these blocks the receiver has and would give. The reply is `Holds`."""
 
     cids: tuple[Cid, ...]
 
 
 @value_class
 class Arrived:
-    """A request: which of the sender's sealed records are held with their contents?"""
+    """A request for delivery receipts. The reply is `Holds`.
+
+    It asks which of the sender's sealed records the receiver has stored with their contents.
+    """
 
     ids: tuple[Cid, ...]
 
 
 class Receipt(IntEnum):
-    """The last two pass between one person's devices, and tell whether another person has the record."""
+    """The answer to `Arrived` for one record.
+
+    WAITING and DELIVERED pass only between one person's devices. Both mean that the record is stored, and
+    DELIVERED that another person has it too.
+    """
 
     MISSING = 0
     HELD = 1
@@ -421,27 +488,29 @@ class Receipt(IntEnum):
 
 @value_class
 class Holds:
-    """A byte for each: 1 or 0 for a block, a `Receipt` for a record."""
+    """The reply to `Have` and `Arrived`: a byte for each id, 1 or 0 for a block, a `Receipt` for a record."""
 
     held: bytes
 
 
 @value_class
 class Get:
-    """A request for small blocks."""
+    """A request for small blocks. The reply is `Blocks`."""
 
     cids: tuple[Cid, ...]
 
 
 @value_class
 class Blocks:
-    """Those that are given, in any order."""
+    """The reply to `Get`: the requested blocks that the sender gives, in any order."""
 
     blocks: tuple[bytes, ...]
 
 
 @value_class
 class QueryTerm:
+    """A word of a query with its stems. `frequency` counts the documents that have it, as the asker knows."""
+
     word: str
     stems: tuple[int, ...]
     frequency: int
@@ -449,7 +518,11 @@ class QueryTerm:
 
 @value_class
 class Ask:
-    """A request: a query with the asker's statistics and what it may still cost."""
+    """A request to search: a query with its filters, the asker's statistics, and its remaining budget.
+
+    The statistics are `documents` and `mean_length`. The budget is `nodes`, `most_bytes` and `hops`. The
+    reply is `Answers`.
+    """
 
     query_id: bytes
     text: str
@@ -469,7 +542,7 @@ class Ask:
     since: int | None = None
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
     seen: tuple[bytes, ...] = ()
-    """Those who are asked already, as 8-byte hashes keyed by the query's id: a forwarder leaves them out."""
+    """The devices that were asked already, as 8-byte hashes keyed by the query's id. Forwarders skip them."""
     as_typed: bool = False
     dated_from: str | None = None
     dated_until: str | None = None
@@ -479,7 +552,7 @@ class Ask:
 
 @value_class
 class HitDetail:
-    """The holder's findings on a hit. `relevance` is in millionths.
+    """Further facts on a hit, from the peer that has the item. `relevance` is in millionths.
 
     `corrected` has pairs of a typed word and the word that the item has instead.
     """
@@ -492,8 +565,11 @@ class HitDetail:
 
 @value_class
 class AnswerHit:
-    """`score` in thousandths; `passage` as the holder shows it, with pairs of places to mark; `confirmed`:
-    phrases were found in the text."""
+    """One search result in `Answers`. `score` is in thousandths.
+
+    `passage` is the matching text as the item's holder shows it. `marks` has the start and end of each word
+    to highlight. `confirmed` says that the query's phrases were found in the text.
+    """
 
     id: Cid
     score: int
@@ -505,17 +581,22 @@ class AnswerHit:
 
 @value_class
 class Answers:
+    """The reply to `Ask`, with the best hits first.
+
+    `asked` counts the peers that this part comes from. With `more` a second part follows.
+    """
+
     hits: tuple[AnswerHit, ...]
     asked: int
     more: bool = False
     partial: bool = False
-    """A peer of the sender did not answer."""
+    """A peer that the sender asked did not answer."""
     cut: bool = False
-    """The budget left out a peer of the sender."""
+    """The query's budget did not allow the sender to ask all its peers."""
 
 
 class JoinState(IntEnum):
-    """Decision of an inviter on a guest."""
+    """An inviter's decision on a guest's request to join."""
 
     ADMITTED = 0
     UNKNOWN = 1
@@ -526,15 +607,17 @@ class JoinState(IntEnum):
     NOT_NOW = 4
     """The inviter's machine cannot admit anybody at the moment."""
     SUSPENDED = 5
-    """The link is older than a removal or a restore."""
+    """The invitation link is older than a removal or a restore."""
     FULL = 6
     """The circle has no room for another member."""
 
 
 @value_class
 class Join:
-    """A request: admit the sender, who proves the secret of an invitation. `name` is what they call
-    themselves; `data` is for invitations of other kinds."""
+    """A guest's request to be admitted. `proof` shows that they know an invitation's secret.
+
+    `name` is the name that the guest claims. `data` is for invitations of other kinds.
+    """
 
     proof: bytes
     name: str = ""
@@ -543,7 +626,7 @@ class Join:
 
 @value_class
 class Seat:
-    """A request to an admin of a named circle: the sender leaves it, or is `back` after leaving."""
+    """A request to an admin of a named circle to let the sender leave it, or with `back` to return."""
 
     circle: str
     back: bool = False
@@ -551,14 +634,20 @@ class Seat:
 
 @value_class
 class Changed:
-    """A request to pull a circle's changes from the sender. An empty `Changes` says that this is done."""
+    """A request that the receiver pull a circle's membership changes from the sender.
+
+    The reply is an empty `Changes`, once that is done.
+    """
 
     circle: str
 
 
 @value_class
 class Pull:
-    """A request for a circle's changes beyond `ids`, and for its keys beside those with the `tags`."""
+    """A request for the membership changes and keys of a circle that the sender is missing.
+
+    `ids` names changes that the sender has, and `tags` the epochs whose keys it has.
+    """
 
     circle: str
     ids: tuple[Cid, ...] = ()
@@ -567,7 +656,10 @@ class Pull:
 
 @value_class
 class Changes:
-    """The reply to `Pull`. `keys` are sealed boxes by change. `member`: the sender counts the receiver in.
+    """The reply to `Pull`, with a circle's membership changes and keys.
+
+    `keys` has pairs of a change's id and a sealed box with its key. `member` says that the sender counts the
+    receiver as a member.
 
     It is also the reply to `Changed`. `refused` then says that the sender refused stale removals.
     """
@@ -581,7 +673,7 @@ class Changes:
 
 @value_class
 class Joined:
-    """The reply to `Join` and `Seat`. `name` and `data` as in `Join`."""
+    """The reply to `Join` and `Seat`, with the decision in `state`. `name` and `data` are as in `Join`."""
 
     state: JoinState
     name: str = ""
@@ -602,8 +694,11 @@ class Contact:
 
 @value_class
 class Offer:
-    """Ways to one side: it punches from `port` (0: not at all) of its public `hosts`, and may be dialled at
-    `listeners`."""
+    """The addresses at which a device offers a direct connection.
+
+    It punches a hole through its router from `port` of its public `hosts`, or not at all if `port` is 0. It
+    can be dialled at `listeners`.
+    """
 
     port: int = 0
     hosts: tuple[str, ...] = ()
@@ -612,8 +707,11 @@ class Offer:
 
 @value_class
 class Seek:
-    """Hashes of the `people` whom the sender wants to meet, and of the `guests` among them whom it has
-    invited; `handles` of its open invitations. It replaces the one before."""
+    """A notice of the people whom the sender wants to be introduced to. It replaces the previous one.
+
+    `people` has their hashes, and `guests` the hashes of those whom the sender has invited. `handles`
+    identify its open invitations.
+    """
 
     people: tuple[bytes, ...] = ()
     guests: tuple[bytes, ...] = ()
@@ -624,8 +722,12 @@ class Seek:
 
 @value_class
 class Present:
-    """Devices that the receiver can meet through the sender. `seen` is the receiver's public address,
-    `listeners` are the sender's. It replaces the one before."""
+    """A notice of the devices that the receiver can meet through the sender. It replaces the previous one.
+
+    `seen` is the receiver's public address, and `listeners` are the sender's public addresses. `trusts` says
+    that the sender trusts the receiver, and `helper` that the sender is always on. `colleagues` has devices
+    of common colleagues with their private addresses.
+    """
 
     contacts: tuple[Contact, ...] = ()
     seen: str | None = None
@@ -634,12 +736,12 @@ class Present:
     helper: bool = False
     colleagues: tuple[tuple[Contact, Endpoint], ...] = ()
     public: Endpoint | None = None
-    """The lasting address that the sender's user has set. Its host may be a name."""
+    """The permanent address that the sender's user has set. Its host may be a DNS name."""
 
 
 @value_class
 class Introduce:
-    """A request: pass this offer on to a device, and bring back its own."""
+    """A request that the receiver pass `offer` on to `device`, and reply with that device's offer."""
 
     device: DeviceId
     offer: Offer
@@ -647,8 +749,10 @@ class Introduce:
 
 @value_class
 class Meet:
-    """A request: the offer of `caller`, or of the sender. The reply takes `wait_ms` from the sender to the
-    caller."""
+    """A request to connect directly, with the offer of `caller`, or without a caller that of the sender.
+
+    `wait_ms` is the time that the reply takes from the sender to the caller.
+    """
 
     offer: Offer
     caller: Contact | None = None
@@ -657,7 +761,7 @@ class Meet:
 
 @value_class
 class Relay:
-    """A request for a pipe to a device, or to the inviter whose invitation is proved."""
+    """A request for a relayed connection to `device`, or to the inviter whose invitation `proof` proves."""
 
     device: DeviceId | None = None
     proof: bytes | None = None
@@ -665,8 +769,11 @@ class Relay:
 
 @value_class
 class Come:
-    """A request: connect to the sender with this ticket, and be the server there for `caller`, or for the
-    sender. `handle` is the invitation that the caller has proved."""
+    """A request that the receiver open another connection to the sender, and show `ticket` on it.
+
+    On that connection the receiver is the server for `caller`, or without a caller for the sender. `handle`
+    names the invitation that the caller has proved.
+    """
 
     ticket: bytes
     caller: Contact | None = None
@@ -674,17 +781,22 @@ class Come:
 
 
 class ReachState(IntEnum):
+    """The outcome of a request for an introduction or a further connection."""
+
     AGREED = 0
     UNAVAILABLE = 1
     """Not connected or not allowed; the asker does not learn which."""
     BUSY = 2
     EXHAUSTED = 3
-    """The bytes of this day are used up."""
+    """Today's allowance of relayed bytes is used up."""
 
 
 @value_class
 class Arranged:
-    """The reply to `Introduce` and `Meet` with an offer, to `Relay` with a ticket, and to `Come`."""
+    """The reply to `Introduce`, `Meet`, `Relay` and `Come`.
+
+    It has an `offer` for the first two, and a `ticket` for `Relay`.
+    """
 
     state: ReachState = ReachState.AGREED
     offer: Offer = Offer()
@@ -693,7 +805,10 @@ class Arranged:
 
 @value_class
 class Writing:
-    """A device has a page open in the editor, or has `left` it. The greatest `count` is the latest."""
+    """A presence notice: a device has a page open in the editor, or has `left` it.
+
+    The notice with the greatest `count` is the latest.
+    """
 
     item: Cid
     circle: str
@@ -704,9 +819,11 @@ class Writing:
 
 @value_class
 class Attend:
-    """The `path` from a page's host to the sender, and `since` when that host attends. No path: it leaves.
+    """A notice that the sender takes part in a page's shared draft, and which device is its host.
 
-    `first` says that the sender knows nothing of the receiver's part yet.
+    `path` lists the devices from the host to the sender, and `since` is when the host opened the page. An
+    empty `path` means that the sender leaves. `first` says that the sender knows nothing of the receiver's
+    state yet.
     """
 
     item: Cid
@@ -717,7 +834,11 @@ class Attend:
 
 @value_class
 class Held:
-    """The start of the sender's draft, if it has one, and some nodes that it holds."""
+    """A summary of the sender's copy of a shared draft, so that the receiver can send what is missing.
+
+    `time` and `key` identify the draft's start, if the sender has one. `names` are some nodes of its tree of
+    batches.
+    """
 
     item: Cid
     time: int = 0
@@ -727,13 +848,15 @@ class Held:
 
 @value_class
 class Begin:
+    """The start of a shared draft: the text that its first batch of edits applies to."""
+
     item: Cid
     start: DraftStart
 
 
 @value_class
 class Steps:
-    """Batches of a draft that follow `parent` one after another."""
+    """Batches of edits to a shared draft, which follow the node `parent` one after another."""
 
     item: Cid
     parent: bytes
@@ -742,7 +865,7 @@ class Steps:
 
 @value_class
 class Submit:
-    """A tab's offer of batches, on its way to the host."""
+    """Batches of edits that a browser tab offers for a shared draft, on their way to the draft's host."""
 
     item: Cid
     tab: bytes
@@ -753,7 +876,10 @@ class Submit:
 
 @value_class
 class Cursor:
-    """The `place` of a tab's cursor, which only editors understand. The greatest `count` is the latest."""
+    """The position of a browser tab's cursor in a shared draft.
+
+    Only editors understand `place`. The message with the greatest `count` is the latest.
+    """
 
     item: Cid
     tab: bytes
@@ -764,7 +890,10 @@ class Cursor:
 
 @value_class
 class Discarded:
-    """The sender's author has discarded the unpublished batches of these `tabs`, each up to a number."""
+    """A notice that the sender's user has discarded unpublished edits of a shared draft.
+
+    `tabs` has each browser tab with the number of its last discarded batch.
+    """
 
     item: Cid
     tabs: tuple[tuple[bytes, int], ...]
@@ -775,14 +904,14 @@ LiveMessage: TypeAlias = Writing | Attend | Held | Begin | Steps | Submit | Curs
 
 @value_class
 class Cancel:
-    """The request of this number is no longer waited for."""
+    """A notice that the sender no longer waits for the reply to its request with this number."""
 
     request: int
 
 
 @value_class
 class Unsupported:
-    """The reply to a request of a type that is not known."""
+    """The reply to a request whose type the sender does not know."""
 
     type: str
 
@@ -843,7 +972,7 @@ Message: TypeAlias = (
 
 @value_class
 class Envelope:
-    """A message with the number of the request that it is, or that it replies to."""
+    """A message with its own number if it is a `request`, or with the request's number if it is a `reply`."""
 
     message: Message
     request: int | None = None

@@ -1,4 +1,4 @@
-"""Shapes of `GET /v1/bookmarks`. Units: `summaries`."""
+"""Shapes of `GET /v1/bookmarks`. Ids and units are as in `summaries`."""
 
 from __future__ import annotations
 
@@ -7,14 +7,15 @@ from pkn_protocol.control.routes import Route, between
 from pkn_protocol.values import dataclass
 
 MAX_BOOKMARKS = 10_000
-"""Addresses in one reply."""
+"""The most web addresses in one reply."""
 
 
 @dataclass(frozen=True, slots=True)
 class BookmarkFilter:
-    """An address is listed if one of its bookmarks has all `tags` and is by `author`.
+    """The parameters for listing bookmarked web addresses.
 
-    `popular` puts first what most people keep. `offset` addresses are skipped.
+    An address is listed if one of its bookmarks has all `tags` and is by `author`. With `popular`, the
+    addresses that most people have bookmarked come first. `offset` addresses are skipped.
     """
 
     tags: tuple[str, ...] = ()
@@ -26,7 +27,10 @@ class BookmarkFilter:
 
 @dataclass(frozen=True, slots=True)
 class Keeper:
-    """One person's bookmark of an address. `note` is the beginning of their note, if that is here."""
+    """One person's bookmark of a web address.
+
+    `note` is the beginning of their note on it, if that is on this computer.
+    """
 
     item: str
     author: str
@@ -41,8 +45,10 @@ class Keeper:
 
 @dataclass(frozen=True, slots=True)
 class Bookmark:
-    """An address with the people who keep it, nearest first. `url` and `title` are those of the first one.
-    `excerpt` is of the page."""
+    """A web address with the people who have bookmarked it, the nearest in trust first.
+
+    `url` and `title` are those of the first person's bookmark. `excerpt` is taken from the web page.
+    """
 
     url: str
     title: str
@@ -52,7 +58,7 @@ class Bookmark:
 
 @dataclass(frozen=True, slots=True)
 class Bookmarks:
-    """`total` counts all addresses that match."""
+    """A list of bookmarked web addresses. `total` counts all addresses that match the filter."""
 
     bookmarks: tuple[Bookmark, ...]
     total: int

@@ -1,4 +1,4 @@
-"""Shapes that tell how safe the work of a circle is."""
+"""Shapes that tell which work of a circle is at risk of being lost."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Contribution:
-    """A record of some `kind` that belongs to an `item`. `claimed`: its `author` chose the `name`."""
+    """One piece of work in a circle: a record of some `kind` that belongs to an `item`.
+
+    `name` is the name of its `author`, and `claimed` says that they chose it themselves.
+    """
 
     item: str
     kind: str
@@ -19,11 +22,12 @@ class Contribution:
 
 @dataclass(frozen=True, slots=True)
 class CircleWork:
-    """Each list has at most 20 entries, and a total.
+    """A report on the work of a circle that is at risk, lost or withheld.
 
-    `single`: files, and own work, that only one machine is known to have. `lost`: files that no member is
-    known to have. `withheld`: records of former members that came after their removal. `missing_texts` are
-    not on this machine. `cut`: older records were left out for lack of room.
+    Each list has at most 20 entries, and a total. `single` has the files, and the user's own work, that only
+    one computer is known to have. `lost` has the files that no member is known to have. `withheld` has
+    records of former members that arrived after their removal. `missing_texts` counts the texts that are not
+    on this computer. `cut` says that older records were left out for lack of room.
     """
 
     single: tuple[Contribution, ...]

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/circles`."""
+"""Shapes of the requests and replies of `/v1/circles`: teams and their members."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class CircleMember:
-    """A person in a circle: `id` is the did:key, `name` what the user calls them, `claimed` if they chose it
-    themselves. `past`: they may read what was published before they joined."""
+    """A person in a circle.
+
+    `id` is their did:key, and `name` is what the user calls them. `claimed` says that they chose that name
+    themselves. `past` says that they may read what was published before they joined.
+    """
 
     id: str
     name: str
@@ -20,13 +23,16 @@ class CircleMember:
     reader: bool = False
     """They only read, comment and suggest. A member who is neither admin nor reader is a writer."""
     last_heard: int | None = None
-    """Their last connection or file in the mailbox, in ms since 1970."""
+    """The time of their last connection or their last file in the mailbox, in ms since 1970."""
     online: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Continuation:
-    """An offer to continue a circle as its admin. Join `name` to accept it, or leave that to decline."""
+    """An offer by `founder` to continue a circle with themselves as its admin.
+
+    Join the circle `name` to accept the offer, or leave that circle to decline.
+    """
 
     name: str
     founder: CircleMember
@@ -34,11 +40,11 @@ class Continuation:
 
 @dataclass(frozen=True, slots=True)
 class Circle:
-    """A circle that the user is in. `name` can be typed wherever an audience can.
+    """A circle (a team) that the user is in. `name` can be typed wherever an audience can.
 
-    `owner` made it, and is not among the `members`. `joined` is False if the user has left it,
-    or was added by somebody whom they do not trust. `items` counts what is here. `warnings` are in the answer
-    to an act.
+    `owner` created it, and is not among the `members`. `joined` is false if the user has left it, or was
+    added by a person whom they do not trust. `items` counts its items on this computer. `warnings` are set in
+    the reply to a change.
     """
 
     name: str
@@ -49,38 +55,38 @@ class Circle:
     items: int
     warnings: tuple[str, ...] = ()
     work: CircleWork | None = None
-    """Absent in the list of circles, and unless the user is in it."""
+    """The work that is at risk. It is null in the list of circles, and if the user is not a member."""
     leavers: tuple[CircleMember, ...] = ()
-    """Always empty, since only an admin brings a leaver back."""
+    """Always empty, since only an admin can bring back a person who has left."""
     admin: bool = False
-    """The user may change who is in it."""
+    """The user is an admin, and may add and remove members."""
     owner_left: bool = False
     voided: tuple[CircleMember, ...] = ()
-    """People who are out because the admin or machine that added them was being removed."""
+    """People whose membership is void, because the admin or computer that added them was being removed."""
     outdated: tuple[CircleMember, ...] = ()
-    """Members whose pkn knows nothing of several admins, as far as this machine has met them."""
+    """Members whose release of pkn does not support several admins, as far as this computer has met them."""
     links: int = 0
-    """Open links, those of other admins too."""
+    """The number of open invitation links, including those of other admins."""
     continuations: tuple[Continuation, ...] = ()
     older: tuple[CircleMember, ...] = ()
     """Members with a device that this machine last met on a release before 0.4."""
     reader: bool = False
     """The user is a reader in it."""
     returning: tuple[CircleMember, ...] = ()
-    """For an admin: former members who ask to come back. Adding them agrees, and removing them declines."""
+    """For an admin: former members who ask to come back. Add them to accept, or remove them to decline."""
     team: str | None = None
     """For a section: the name of its team."""
     sections: tuple[str, ...] = ()
     """The names of this team's sections that the user is in."""
     due: tuple[CircleMember, ...] = ()
-    """People who are out of the team, and whom this section still lists."""
+    """People who are no longer in the team, but whom this section still lists."""
     waiting: str | None = None
-    """With `due`: a sentence on whom writing waits for."""
+    """With `due`: a sentence that says who must act before members can write again."""
     mailbox: str | None = None
-    """The hint of its mailbox, if it has one. Null for a section."""
+    """The hint that says where its mailbox is, if it has one. Null for a section."""
     pages: int = 0
     files: int = 0
-    """With those that are attached to pages."""
+    """The number of files, including those that are attached to pages."""
     searches: bool = False
     """The user's queries go to its members. A section follows its team."""
 
@@ -92,24 +98,30 @@ class Circles:
 
 @dataclass(frozen=True, slots=True)
 class CircleRequest:
-    """People to put into a circle, or to take out of it. `past`: they may read what is there already.
-    `name` is the name in the circle of one person who is added or is a member (null: the one they claim)."""
+    """A request to create, join or leave a circle, or to change its members.
+
+    `people` are the people to add or remove. With `past` they may read what was published before. `name` sets
+    the name in the circle of a single new or present member. If it is null, they get the name that they
+    claim.
+    """
 
     people: tuple[str, ...] = ()
     past: bool = False
     name: str | None = None
     yes: bool = False
-    """The answer to the error `unconfirmed`."""
+    """The user's confirmation, after the error `unconfirmed`."""
     strict: bool = False
-    """For a removal: only their records that this machine holds count. Otherwise all earlier ones do."""
+    """For a removal: only their records that this computer has stay valid. Otherwise all earlier ones do."""
     ask: bool = False
-    """A person is there to answer, so each change of admins by `join` or `continue` needs `yes`."""
+    """The client can ask its user, so each change of admins by `join` or `continue` needs `yes`."""
     team: str | None = None
     """For a new circle: the team that it is a section of."""
 
 
 @dataclass(frozen=True, slots=True)
 class SearchesRequest:
+    """A request to choose whether the user's queries are sent to a team's members."""
+
     on: bool
 
 
@@ -118,12 +130,12 @@ COLLEAGUES_SEE = (
     " Their computers forward the words to friends, without your name."
     " Colleagues find the public notes of each other's friends, and so learn their names."
 )
-"""Sentences for the faces, wherever the user joins a team or lets their searches go to one."""
+"""The privacy notice that front ends show when the user joins a team, or lets their searches go to one."""
 OLDER_MEMBERS_MISS = (
     "They still see what is in the trash or was erased by an admin. They see a move only after the page's"
     " next edit, and no order, folder titles or admins' edits of other people's notes."
 )
-"""Sentences for the faces, on the members in `Circle.older`."""
+"""The warning that front ends show about the members in `Circle.older`."""
 
 
 CIRCLES = Route("GET /v1/circles", NOTHING, Circles, "List the user's circles")

@@ -1,4 +1,4 @@
-"""The control API's shapes to JSON values and back, strictly.
+"""Strict conversion between the control API's shapes and JSON values.
 
 A shape is a frozen dataclass of `str`, `int`, `float`, `bool`, enums, other shapes, `X | None`,
 `tuple[X, ...]` and `Mapping[str, X]`. Absent optional fields take their default; every field is written,
@@ -20,13 +20,13 @@ _SCALARS = frozenset((str, int, float, bool, types.NoneType))
 
 
 class BadShape(ValueError):
-    """A JSON value that is not of the shape asked for; the text names the field and what was expected."""
+    """A JSON value does not fit the expected shape. The message names the field and what was expected."""
 
 
 def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
-    """The JSON object of a shape; without `defaults` only what differs from them.
+    """Convert a shape to a JSON object. With `defaults` false, fields at their default are left out.
 
-    A daemon refuses keys that it does not know, so that a request to an older one needs the second form.
+    A request to an older daemon needs that short form, since a daemon refuses keys that it does not know.
 
     Raises:
         TypeError: `shape` is not a dataclass, or holds a value that has no JSON form.
@@ -41,10 +41,10 @@ def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
 
 
 def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _Shape:
-    """The shape that a parsed JSON value stands for.
+    """Build a shape from a parsed JSON value.
 
-    `strict` refuses unknown keys: the daemon's way with requests, where a mistyped key must not pass in
-    silence. Readers of replies leave it off, because keys may be added.
+    `strict` refuses unknown keys. The daemon reads requests so, because a mistyped key must not go unnoticed.
+    Readers of replies leave it off, because later releases may add keys.
 
     Raises:
         BadShape: a field is missing, unknown (when strict) or of the wrong type.
@@ -82,7 +82,7 @@ def _field_names(shape: type) -> tuple[str, ...]:
 
 @cache
 def _field_layout(shape: type) -> dict[str, tuple[Any, bool]]:
-    """For each field its type, and whether it must be given."""
+    """Map each field's name to its type, and whether it is required."""
     hints = get_type_hints(shape)
     return {
         field.name: (hints[field.name], field.default is MISSING and field.default_factory is MISSING)

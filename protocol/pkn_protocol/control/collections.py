@@ -11,9 +11,10 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class TreeRequest:
-    """The collection of a `circle`, of an `author`, or else the own one. Another audience narrows these.
+    """A request for the folder tree of a `circle`, of an `author`, or by default of the user.
 
-    `depth` counts the levels that are opened, from `folder` on. `limit` counts items.
+    If `circle` is another kind of audience, it narrows the author's or the user's tree. `depth` is the number
+    of levels to open, starting at `folder`. `limit` is the most items to list.
     """
 
     circle: str | None = None
@@ -32,7 +33,7 @@ class TreeRequest:
 
 @dataclass(frozen=True, slots=True)
 class TreeEntry:
-    """`id` is the item's, `name` its file's. `front`: it is the front page of its folder.
+    """An item in a folder tree. `name` is its file's name. `front` marks its folder's front page.
 
     `order` numbers the listed items and subfolders of one folder together, from 0. `rank` is the stored
     position, if one was set.
@@ -52,9 +53,10 @@ class TreeEntry:
 
 @dataclass(frozen=True, slots=True)
 class TreeFolder:
-    """`items` counts those of its subfolders too. `order` and `rank` are as in an entry.
+    """A folder in a tree. `items` counts the items in it and in its subfolders.
 
-    `title` is the one that was set, else that of its front page, else empty.
+    `order` and `rank` are as in `TreeEntry`. `title` is the title that was set, else that of its front page,
+    else empty.
     """
 
     path: str
@@ -66,7 +68,7 @@ class TreeFolder:
 
 @dataclass(frozen=True, slots=True)
 class Tree:
-    """The contents of `folder`, in the tree's order. `more`: the limit left entries out."""
+    """The contents of `folder`, in the tree's order. `more` says that the limit left entries out."""
 
     folder: str
     folders: tuple[TreeFolder, ...]
@@ -76,10 +78,10 @@ class Tree:
 
 @dataclass(frozen=True, slots=True)
 class MoveRequest:
-    """Put an `item` into the folder `to`, or give a whole `folder` the path `to`.
+    """A request to put an `item` into the folder `to`, or to give a whole `folder` the path `to`.
 
-    That folder is one of a `circle`, or else of the user's own collection. Without `to` it stays where it
-    is, or goes into the folder of `before` or `after`.
+    That folder belongs to `circle`, or else to the user's own collection. Without `to`, the item or folder
+    stays where it is, or goes into the folder of `before` or `after`.
     """
 
     to: str | None = None
@@ -87,18 +89,20 @@ class MoveRequest:
     folder: str | None = None
     circle: str | None = None
     before: str | None = None
-    """Its next neighbour: an item, or a folder with a slash at the end."""
+    """The item or folder that it is put before. A folder is written with a slash at the end."""
     after: str | None = None
     first: bool = False
     """It comes first in its folder, after the front page."""
     title: str | None = None
     """The title of `folder`; empty for none."""
     mine: bool = False
-    """The user's own collection is meant, without the items of their circles."""
+    """The request is about the user's own collection, without the items of their circles."""
 
 
 @dataclass(frozen=True, slots=True)
 class UnmovedItem:
+    """An item that a move left where it was, and the reason."""
+
     id: str
     title: str
     reason: str
@@ -106,9 +110,10 @@ class UnmovedItem:
 
 @dataclass(frozen=True, slots=True)
 class MoveSummary:
-    """`moved` counts the items that are in another folder now; the `left` ones stay where they were.
+    """The result of a move. `moved` counts the items that are in another folder now.
 
-    `notes` are sentences on anything that turned out otherwise than asked.
+    `left` has the items that stay where they were. `notes` are sentences on anything that turned out
+    otherwise than requested.
     """
 
     to: str

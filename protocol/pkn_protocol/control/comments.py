@@ -1,6 +1,6 @@
-"""The shape of a comment."""
+"""Shapes of a comment and its parts."""
 
-# On its own, so that `pkn query` starts without the shapes of items.
+# This is a module of its own, so that `pkn query` starts without loading the shapes of items.
 
 from __future__ import annotations
 
@@ -17,10 +17,13 @@ RESOLVED, REOPENED = "resolved", "reopened"
 
 @dataclass(frozen=True, slots=True)
 class Quote:
-    """The passage that a comment is about, with the words around it at that time.
+    """The passage that a comment is about, with the text `before` and `after` it at that time.
 
-    `twins` is empty, or has `index`, `count` and `likeness` of words that occurred several times (SPEC).
-    In an item's details, `state` is `present`, `gone`, or `changed` to the words `now`. Null means unknown.
+    `twins` is empty unless the passage occurred several times. It then has the numbers `index`, `count` and
+    `likeness`, which tell the occurrences apart (SPEC).
+
+    In an item's details, `state` is `present`, `gone`, `changed`, or null if unknown. A changed passage has
+    its new wording in `now`.
     """
 
     exact: str
@@ -33,9 +36,11 @@ class Quote:
 
 @dataclass(frozen=True, slots=True)
 class SuggestedChange:
-    """`state` is `open`, `accepted` or `declined`; `decision` is the reply that says so.
+    """A change that a comment suggests for a text.
 
-    `diff` is a unified diff, `title` a new one. `is_edit`: an open page takes it unasked if it fits.
+    `state` is `open`, `accepted` or `declined`, and `decision` is the reply that says so. `diff` is a unified
+    diff, and `title` a new title. With `is_edit`, a page that is open to its readers' edits accepts the
+    change by itself if it fits.
     """
 
     state: str
@@ -50,7 +55,7 @@ class SuggestedChange:
 
 @dataclass(frozen=True, slots=True)
 class Mention:
-    """Words of a text, such as `@Ada`, and the did:key of the person whom they mean."""
+    """A mention in a text, such as `@Ada`, and the did:key of the person whom it means."""
 
     text: str
     person: str
@@ -58,7 +63,7 @@ class Mention:
 
 @dataclass(frozen=True, slots=True)
 class AnswerNote:
-    """The note that an answer brings. `state` is `here`, `waiting`, `private` (for other people) or `gone`.
+    """The note enclosed with an answer. `state` is `here`, `waiting`, `private` (for others) or `gone`.
 
     `id` and `title` are those of the copy that the user can read. Without one, `notice` says why.
     """
@@ -70,18 +75,18 @@ class AnswerNote:
     for_readers: bool = False
     """Its writer allows the asker to keep it for the readers of the question."""
     can_keep: bool = False
-    """The user can do that now."""
+    """The user can keep it for the question's readers now."""
     kept: str | None = None
     """The copy that the asker has kept."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comment:
-    """A comment as its author last wrote it.
+    """A comment, as its author last wrote it.
 
-    `id` is that of its first version, `time` when that was written, `edited` the time of the last change.
-    `reply_to` is the `id` of the comment that it answers; that one may be missing. `distance` is the
-    author's, null for a stranger; `voucher` the trusted person through whom the author is near.
+    `id` and `time` are those of its first version, and `edited` is the time of the last change. `reply_to` is
+    the `id` of the comment that it answers, which may be missing. `distance` is the author's distance in
+    trust, or null for a stranger. `voucher` is the trusted person through whom the author is known.
     """
 
     id: str
@@ -98,30 +103,30 @@ class Comment:
     in_circle: bool = False
     mentions: tuple[Mention, ...] = field(default=(), kw_only=True)
     mark: str | None = field(default=None, kw_only=True)
-    """As in `Verdict`, or the asker's `closed`. The item's `verdicts` say whether a verdict counts."""
+    """A mark as in `Verdict`, or the asker's `closed`. The item's `verdicts` say whether a verdict counts."""
     suggestion: SuggestedChange | None = field(default=None, kw_only=True)
     quote: Quote | None = field(default=None, kw_only=True)
     resolved: bool = field(default=False, kw_only=True)
     """The thread that this comment begins is resolved. A reply says who did that."""
     onward: bool = field(default=False, kw_only=True)
-    """This answer to a passed-on question, or reply to one, goes to the other side."""
+    """It is an answer to a passed-on question, or a reply to one, and is relayed to the other side."""
     speaker: str | None = field(default=None, kw_only=True)
-    """The person whose words its author has passed on."""
+    """The person who wrote the words, if the comment's author has only passed them on."""
     reply_readers: str | None = field(default=None, kw_only=True)
-    """The people who get the user's reply with `onward`, in words. Null if no reply is passed on."""
+    """A phrase for the people who would get the user's reply with `onward`. Null if none is passed on."""
     reply_name: str | None = field(default=None, kw_only=True)
-    """The person among them whom that reply is for."""
+    """The person among `reply_readers` whom that reply is for."""
     enclosure: str | None = field(default=None, kw_only=True)
-    """The note that came with it, if the user has that."""
+    """The note that is enclosed with the comment, if the user has it."""
     introduces: bool = field(default=False, kw_only=True)
     """It offers the user an introduction."""
     through: str | None = field(default=None, kw_only=True)
-    """The friend or colleague who supplied this comment with a far item."""
+    """The friend or colleague who supplied this comment, with an item from beyond the horizon."""
     words: str | None = field(default=None, kw_only=True)
     """On a question, `text` without the name of its `speaker` and the link to its `note`."""
     note: AnswerNote | None = field(default=None, kw_only=True)
     aside: str = field(default="", kw_only=True)
-    """A label such as "Only to Carla", if it stops at the go-between."""
+    """A label such as "Only to Carla", if the comment goes no further than the go-between."""
     reply_problem: str = field(default="", kw_only=True)
     """The reason why the user's reply would not reach the other side."""
     connected: bool = field(default=False, kw_only=True)
@@ -129,6 +134,7 @@ class Comment:
 
     @property
     def own_words(self) -> str:
+        """The text without the speaker's name and the link to an enclosed note."""
         return self.text if self.words is None else self.words
 
 

@@ -12,13 +12,15 @@ STAGE_WORDS = {
     OWN_DEVICES: "on your own computers only",
     MAILBOX: "put into the mailbox",
 }
+"""The phrase that front ends show for each `Undelivered.stage`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Undelivered:
-    """The user's pages, files and comments for one `audience` that no other person is known to have.
+    """Counts of the user's work for one `audience` that no other person is known to have.
 
-    `stage` is local, own-devices or mailbox, and more may come. `online`: a reader is connected.
+    `stage` says how far the work has got: local, own-devices or mailbox. Later releases may add others.
+    `online` says that a reader is connected.
     """
 
     audience: str
@@ -30,19 +32,24 @@ class Undelivered:
     deletions: int = 0
     """Items that were erased, retracted or taken from this audience."""
     member_changes: int = 0
-    """Removals, and other decisions on whose work counts."""
+    """Removals of members, and other decisions on whose work is valid."""
     reason: str | None = None
-    """Why no mailbox carries it, or a connected reader lacks it."""
+    """The reason why no mailbox carries the work, or why a connected reader does not have it."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndeliveredList:
+    """The user's work that no other person is known to have, in groups."""
+
     undelivered: tuple[Undelivered, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class LastHeard:
-    """The last sign of life in a circle in which nobody else is online; `time` in ms since 1970."""
+    """The colleague who was heard from last, in a circle with no other member online.
+
+    `time` is in ms since 1970.
+    """
 
     circle: str
     name: str
@@ -50,7 +57,7 @@ class LastHeard:
 
 
 def undelivered_words(group: Undelivered) -> str:
-    """Word a group for all faces: "2 pages and 1 comment for aero: on this computer only"."""
+    """Describe a group for front ends, as in "2 pages and 1 comment for aero: on this computer only"."""
     text_noun, readers = (
         ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
     )

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/devices/{device}/remove`. Times are in ms since the epoch."""
+"""Shapes for removing a device by `/v1/devices/{device}/remove`. Times are in ms since the epoch."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class RemoveDeviceRequest:
-    """`since`: when the device was lost. Its records that are dated later become invalid. So do those that
-    arrived later, unless `by_date`.
+    """A request to remove one of the user's devices. `since` is the time at which it was lost.
 
-    `as_of` comes from a dry run: records that arrived after it were not shown, and become invalid. `force`:
-    also if records may be missing here. `words`: the recovery words, where the secret is off the disk.
+    Its records that are dated later become invalid. So do those that arrived later, unless `by_date` is set.
+
+    `as_of` comes from a dry run. Records that arrived after it were not shown, and become invalid. `force`
+    removes the device even if some of its records may be missing on this computer. `words` are the recovery
+    words, which are needed if the identity's secret key is not on the disk.
     """
 
     since: int | None = None
@@ -27,7 +29,7 @@ class RemoveDeviceRequest:
 
 @dataclass(frozen=True, slots=True)
 class SignedRecord:
-    """Something that the device wrote. `time` is what it claims, `received` when it arrived here."""
+    """A record that the device signed. `time` is the time that it claims, `received` when it arrived."""
 
     id: str
     kind: str
@@ -38,8 +40,12 @@ class SignedRecord:
 
 @dataclass(frozen=True, slots=True)
 class RemovedDevice:
-    """`kept` and `deleted` count the device's versions, remarks, retractions, vouches and profiles. The lists
-    have those that arrived last. `trusted`: the people who get the new keys; empty in a dry run."""
+    """The result of removing a device, or of a dry run.
+
+    `kept` and `deleted` count the device's versions, remarks, retractions, vouches and profiles. `last_kept`
+    and `last_deleted` list the ones that arrived last. `trusted` has the people who get the new keys, and is
+    empty in a dry run.
+    """
 
     id: str
     name: str

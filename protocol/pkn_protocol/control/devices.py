@@ -1,4 +1,4 @@
-"""Shapes of `/v1/devices`."""
+"""Shapes of the requests and replies of `/v1/devices`: the user's own computers."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class OwnDevice:
-    """A machine of the user. `id` is its key in hexadecimal; only the user's machines know `name`.
+    """One of the user's computers.
 
-    `this`: the machine that answers. Times are in ms since the epoch.
+    `id` is its key in hexadecimal. Only the user's computers know its `name`. `this` marks the computer that
+    answers the request. Times are in ms since the epoch.
     """
 
     id: str
@@ -26,7 +27,7 @@ class OwnDevice:
 
 @dataclass(frozen=True, slots=True)
 class OwnDevices:
-    """The oldest first."""
+    """The user's computers, the oldest first."""
 
     devices: tuple[OwnDevice, ...]
 
@@ -38,9 +39,10 @@ class RenameDeviceRequest:
 
 @dataclass(frozen=True, slots=True)
 class InviteDeviceRequest:
-    """`minutes` until it expires (null: an hour); `addresses` besides those of the machine, as HOST[:PORT].
+    """A request for an invitation that adds another computer of the user.
 
-    `words`: the 24 recovery words, after the error `words-needed`.
+    It expires after `minutes`, by default an hour. `addresses` are added to this computer's own, each as
+    HOST[:PORT]. `words` are the 24 recovery words, to be sent after the error `words-needed`.
     """
 
     minutes: int | None = None
@@ -50,14 +52,17 @@ class InviteDeviceRequest:
 
 @dataclass(frozen=True, slots=True)
 class DuplicatesRequest:
-    """Without `retract` nothing is changed."""
+    """A request to find files that were imported on two computers. Without `retract` nothing changes."""
 
     retract: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Duplicate:
-    """A file that is the `item` here, and `twin` on another machine. `kept` says why `item` has to stay."""
+    """A file that was published twice: as `item` on this computer, and as `twin` on another.
+
+    `kept` is the reason why `item` cannot be retracted, if there is one.
+    """
 
     path: str
     item: str
@@ -67,6 +72,8 @@ class Duplicate:
 
 @dataclass(frozen=True, slots=True)
 class Duplicates:
+    """The files that were published twice. `retracted` counts the spare items that were retracted."""
+
     duplicates: tuple[Duplicate, ...]
     retracted: int
 

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/who`, `/v1/solved` and `/v1/items/{item}/related`."""
+"""Shapes for finding experts and similar items: `/v1/who`, `/v1/solved` and `/v1/items/{item}/related`."""
 
 from __future__ import annotations
 
@@ -17,8 +17,11 @@ MAX_RELATED = 100
 
 @dataclass(frozen=True, slots=True)
 class WhoRequest:
-    """`query` as in a query: words, "a phrase", -without. `private`: whether the user's private items
-    count. With `audience`, only its readers are listed."""
+    """A request for the people who have written on a subject.
+
+    `query` is written as in a search: words, "a phrase", -without. `private` says whether the user's private
+    items count. With `audience`, only its readers are listed.
+    """
 
     query: str
     limit: int = between(1, MAX_EXPERTS, DEFAULT_EXPERTS)
@@ -30,9 +33,10 @@ class WhoRequest:
 
 @dataclass(frozen=True, slots=True)
 class Expert:
-    """Somebody who published on a subject: `matching` items of theirs match, `items` are the best of them.
+    """A person who has published on a subject.
 
-    `score` compares the people of one answer; names as in `ItemSummary`, circles as in `Person`.
+    `matching` counts their items that match, and `items` has the best of them. `score` is comparable only
+    within one reply. Names are as in `ItemSummary`, and circles as in `Person`.
     """
 
     author: str
@@ -50,8 +54,11 @@ class Expert:
 
 @dataclass(frozen=True, slots=True)
 class Experts:
-    """Best first; from this machine's disk alone, nobody is asked. `corrected` and `meaning_problem` are as
-    in a query."""
+    """The people who have published on a subject, the best first.
+
+    The result comes from this computer's disk, and no peer is asked. `corrected` and `meaning_problem` are as
+    in `QueryResult`.
+    """
 
     query: str
     people: tuple[Expert, ...]
@@ -61,18 +68,22 @@ class Experts:
 
 @dataclass(frozen=True, slots=True)
 class Related:
-    """What is like an item, most alike first."""
+    """Items that are similar to an item or a question, the most similar first."""
 
     items: tuple[ItemSummary, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class RelatedFilter:
+    """The parameters for listing the items that are similar to an item."""
+
     limit: int = between(1, MAX_RELATED, DEFAULT_RELATED)
 
 
 @dataclass(frozen=True, slots=True)
 class SolvedRequest:
+    """A request for solved questions that are similar to a new one."""
+
     question: str
     """The title of a question that the user means to ask."""
 

@@ -1,4 +1,4 @@
-"""The user's unpublished texts on this machine."""
+"""Shapes of `/v1/drafts`: the user's unpublished texts on this computer."""
 
 from __future__ import annotations
 
@@ -10,10 +10,13 @@ from pkn_protocol.values import dataclass
 class Draft:
     """A text that its writer has not published. `item` is the item that it changes, if any.
 
-    `text` is missing if only the editor can put it together. `diff` compares it with the text that it began
-    with. `cause` is the last thing that happened to it: typed, late (a version that missed an erasure),
-    dropped (its first text was deleted), erased, moved, cleaned or origin (the page that it copies was erased
-    or moved), files or mixed (the rest of a draft whose page is gone). `writers` typed in it beside the user.
+    `text` is null if only the editor can put it together. `diff` compares it with the text that it began
+    with. `writers` are the other people who typed in it.
+
+    `cause` is the last thing that happened to it. It is typed, late (a version that missed an erasure),
+    dropped (the text that it began with was deleted), erased, moved, cleaned (the user erased words in it),
+    origin (the page that it copies was erased or moved), or files or mixed (the rest of a draft whose page is
+    gone).
     """
 
     id: str

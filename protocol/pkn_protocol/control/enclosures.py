@@ -1,4 +1,4 @@
-"""Shapes of answers that bring a note or an introduction to one person."""
+"""Shapes of answers that enclose a note, or offer an introduction, for one person."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class PreviewRequest:
-    """Either one of the user's notes, or the edited `text` of an earlier preview."""
+    """A request to preview a note before it is enclosed with an answer.
+
+    It has either one of the user's notes, or the edited `text` of an earlier preview.
+    """
 
     note: str | None = None
     section: str | None = None
@@ -20,17 +23,21 @@ class PreviewRequest:
 
 @dataclass(frozen=True, slots=True)
 class EnclosedPicture:
-    """`id` is the version that the text links to. Its copy gets a new id and name."""
+    """A picture that would be sent with an enclosed note.
+
+    `id` is the version that the text links to. Its copy gets a new id and name.
+    """
 
     id: str
     item: str
     title: str
     size: int
     is_cleaned: bool = False
-    """Its copy has no camera data. Formats such as SVG and GIF go byte for byte."""
+    """Its copy has no camera data. Formats such as SVG and GIF are copied unchanged."""
 
     @property
     def fate_in_words(self) -> str:
+        """A clause that tells the user whether the picture is sent with or without its hidden data."""
         fate = (
             "without its file name and camera data"
             if self.is_cleaned
@@ -41,9 +48,11 @@ class EnclosedPicture:
 
 @dataclass(frozen=True, slots=True)
 class EnclosurePreview:
-    """`text` and `pictures` would go to the people named in `readers`. Send them to the reference `about`.
+    """A preview of the note that an answer would enclose, and of its readers.
 
-    `comment_readers` says who gets the user's name and words. `left_out` says which things stay.
+    `text` and `pictures` would go to the people named in `readers`. Send the answer to the reference `about`.
+    `comment_readers` says who gets the user's name and the answer's own words. `left_out` says which things
+    are not sent.
     """
 
     about: str
@@ -54,25 +63,30 @@ class EnclosurePreview:
     pictures: tuple[EnclosedPicture, ...] = ()
     left_out: tuple[str, ...] = ()
     delay: str = ""
-    """A warning that the copy cannot go at once."""
+    """A warning that the copy cannot be sent at once."""
     choices: tuple[str, ...] = ()
     """Empty, or the labels for sending it with `for_readers` and without. Neither is the default."""
     for_readers_notice: str = ""
-    """The consequences of the first choice."""
+    """The consequences of sending it with `for_readers`."""
 
     @property
     def readers_in_words(self) -> str:
+        """Sentences that say who can read the note's copy, and who gets the answer."""
         return f"Only {' and '.join(self.readers)} can read this copy. {self.answer_in_words}"
 
     @property
     def answer_in_words(self) -> str:
+        """Sentences that say who gets the user's name and answer, with any warning of a delay."""
         words = f"Your name and your answer's words go to {self.comment_readers}, who see that a note went."
         return f"{words} {self.delay}".rstrip()
 
 
 @dataclass(frozen=True, slots=True)
 class EncloseRequest:
-    """`enclosure` is the text of a preview that the user has agreed to. `text` has the answer's own words."""
+    """A request to answer a question with an enclosed note.
+
+    `enclosure` is the text of a preview that the user has agreed to. `text` has the answer's own words.
+    """
 
     enclosure: str
     text: str = ""
@@ -82,9 +96,11 @@ class EncloseRequest:
 
 @dataclass(frozen=True, slots=True)
 class IntroduceRequest:
+    """A request to offer an introduction to one person, or to accept their offer."""
+
     text: str = ""
     yes: bool = False
-    """The answer to the error `unconfirmed`, which says what the other person gets."""
+    """The user's confirmation, after the error `unconfirmed` has said what the other person gets."""
 
 
 PREVIEW_ENCLOSURE = Route(

@@ -1,4 +1,4 @@
-"""Errors of the control API: one shape, stable codes, an HTTP status each."""
+"""Errors of the control API: their one shape, their stable codes, and the HTTP status of each."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from pkn_protocol.values import dataclass
 
 
 class ErrorCode(StrEnum):
-    """Codes are stable; texts are not. Sources that are captured bring finer codes of their own (400)."""
+    """The kind of an error. Codes are stable, but messages are not.
+
+    A file, text or web page that cannot become an item may give a more precise code, with the status 400.
+    """
 
     BAD_REQUEST = "bad-request"  # the request's form: JSON, a field, a parameter
     BAD_QUERY = "bad-query"  # the words of a query cannot be read
@@ -54,11 +57,11 @@ class ErrorCode(StrEnum):
 
 
 PROGRAM_HEADER = "Pkn-Program"
-"""In any request: how the user calls `pkn`, percent-encoded. Commands in advice begin with it."""
+"""A request header with the user's way to call `pkn`, percent-encoded. Commands in hints begin with it."""
 VERBS_HEADER = "Pkn-Verbs"
-"""In any request: advice may name `pkn move`, `trash`, `erase` and `restart`, which 0.6.0 lacks."""
+"""A request header that lets hints name `pkn move`, `trash`, `erase` and `restart`, which 0.6.0 lacks."""
 PROBLEMS_HEADER = "Pkn-Problems"
-"""In any reply: what the user has to know whatever they asked for, percent-encoded and joined by spaces."""
+"""A reply header with warnings that do not depend on the request, percent-encoded and joined by spaces."""
 
 HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.BAD_REQUEST: HTTPStatus.BAD_REQUEST,
@@ -103,15 +106,16 @@ HTTP_STATUS: Mapping[str, int] = {
 
 
 def http_status(code: str) -> int:
-    """Find the HTTP status of an error code; 400 for the finer codes of captured sources."""
+    """Return the HTTP status of an error code. The more precise codes of captured sources give 400."""
     return int(HTTP_STATUS.get(code, HTTPStatus.BAD_REQUEST))
 
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """Possible meaning of an ambiguous reference or a claimed name.
+    """One possible meaning of an ambiguous reference or a claimed name.
 
-    `ref` can be typed where the reference stood; `label` is a title or a claimed name, foreign text.
+    `ref` can be typed in place of the reference. `label` is a title or a claimed name, which other people may
+    have written.
     """
 
     ref: str
@@ -120,9 +124,11 @@ class Candidate:
 
 @dataclass(frozen=True, slots=True)
 class ErrorBody:
-    """`message` says in one line what was wrong. `hint` says what to do in the words of the command line, or
-    is empty. `step` names the same next step for programs that have words of their own, and `facts` what it
-    is about; the names are in `pkn_protocol.control.steps.Step`, and more may come.
+    """An error of the control API. `message` says in one line what was wrong.
+
+    `hint` says what to do on the command line, or is empty. `step` names the same next step for programs that
+    have their own wording, and `facts` has its details. The names are in `pkn_protocol.control.steps.Step`,
+    and later releases may add others.
     """
 
     code: str
@@ -135,4 +141,6 @@ class ErrorBody:
 
 @dataclass(frozen=True, slots=True)
 class ErrorReply:
+    """The body of every reply that reports an error."""
+
     error: ErrorBody

@@ -1,4 +1,4 @@
-"""Shapes of exports: `/v1/export/…`."""
+"""Shapes of `/v1/export/…`: exports as Markdown files, as a web site, or as a bundle of records."""
 
 from __future__ import annotations
 
@@ -11,9 +11,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ExportRequest:
-    """`path` is the absolute path of the folder to write. Without `author` the items are the user's own, with
-    `everybody` those of all people. `since` in ms since 1970. `timeout_ms` bounds the wait for each content
-    that is still on another machine."""
+    """A request to export items into the folder `path`, which must be absolute.
+
+    The items are the user's own, or those of `author`, or with `everybody` those of all people. `since` is in
+    ms since 1970. `timeout_ms` limits the wait for each content that is still on another computer.
+    """
 
     path: str
     everybody: bool = False
@@ -25,13 +27,16 @@ class ExportRequest:
     circle: str | None = field(default=None, kw_only=True)
     """For Markdown: the team whose whole wiki is written, as one tree."""
     sections: tuple[str, ...] = field(default=(), kw_only=True)
-    """The sections of that team that go along, each in a folder of its own."""
+    """The sections of that team that are exported too, each in a folder of its own."""
 
 
 @dataclass(frozen=True, slots=True)
 class SiteRequest(ExportRequest):
-    """Of the chosen items only the public ones are written. `title` names the site, by default after the
-    user. `base` is the address where the site will lie; without it the links of its feed are relative."""
+    """A request to export items as a web site. Of the chosen items only the public ones are written.
+
+    `title` names the site, by default after the user. `base` is the address at which the site will be served.
+    Without it the links of the site's feed are relative.
+    """
 
     title: str = ""
     base: str = ""
@@ -39,12 +44,17 @@ class SiteRequest(ExportRequest):
 
 @dataclass(frozen=True, slots=True)
 class ExportSummary:
-    """`items` were chosen; of their files so many were `written` or are `unchanged`. `removed` counts files
-    of retracted or renamed items. `kept` are files that no export wrote, or that were changed since: they
-    are not overwritten. `missing` are items without their content, since no connected machine has it; the
-    path is the item's title. `last_copies` are files of earlier exports that stay, since this machine lacks
-    what they have. `notes` name, by their titles, items with conflicts or with versions beside them, and
-    pages that are left out because the user only co-wrote them."""
+    """The result of an export into a folder.
+
+    `items` counts the chosen items, and `written` and `unchanged` count their files. `removed` counts files
+    of retracted or renamed items. `kept` are files that were not overwritten, because no export wrote them or
+    they were changed since.
+
+    `missing` are items whose content no connected computer has. Their path is the item's title. `last_copies`
+    are files of earlier exports that stay, because this computer does not have their contents. `notes` name,
+    by title, items with conflicts or unmerged versions, and pages that are left out because the user only
+    co-wrote them.
+    """
 
     path: str
     items: int
@@ -59,9 +69,11 @@ class ExportSummary:
 
 @dataclass(frozen=True, slots=True)
 class BundleRequest:
-    """`path` is the absolute path of the file to write. `to` is public or trusted: then the file has
-    what is sealed for trusted people, too. The other fields are those of `ExportRequest`; `since`
-    chooses records."""
+    """A request to export signed records into one file, at the absolute `path`.
+
+    `to` is public or trusted. With trusted, the file also has the records that are sealed for trusted people.
+    The other fields are as in `ExportRequest`, but `since` selects records.
+    """
 
     path: str
     to: str | None = None
@@ -75,9 +87,11 @@ class BundleRequest:
 
 @dataclass(frozen=True, slots=True)
 class BundleWritten:
-    """The file has so many `records`, about so many `items`, in `size` bytes. `missing` are items whose
-    content is not in it; the path is the item's title. `earlier` is the new path of the file that was
-    there, if it has something that this machine lacks."""
+    """The result of exporting a bundle: its numbers of `records` and `items`, and its `size` in bytes.
+
+    `missing` are items whose content is not in the file. Their path is the item's title. `earlier` is the new
+    path of the file that was there before, if that has something that this computer lacks.
+    """
 
     path: str
     items: int

@@ -1,5 +1,7 @@
-"""Shapes of `/v1/feeds`, `/v1/served-feeds` and `/v1/export/feed`: feeds that the user follows, and own items
-as feeds."""
+"""Shapes of `/v1/feeds`, `/v1/served-feeds` and `/v1/export/feed`.
+
+They cover the feeds that the user follows, and items that the user offers as a feed.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +15,12 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class AddFeedRequest:
-    """`address` is that of a feed or of a page that names one; `path` an OPML file, absolute. `every`: ms
-    between two looks, null for the setting `feed_hours`. `tags` are given to all entries."""
+    """A request to follow one feed, or all feeds of an OPML file.
+
+    `address` is that of a feed, or of a web page that names one. `path` is the absolute path of an OPML file.
+    `every` is the time between two checks in ms, or null for the setting `feed_hours`. All entries get the
+    `tags`.
+    """
 
     address: str | None = None
     path: str | None = None
@@ -24,10 +30,13 @@ class AddFeedRequest:
 
 @dataclass(frozen=True, slots=True)
 class Feed:
-    """A feed. `number` names it for good. `every`: ms between two looks; `entries` counts those held here.
-    `next`: when it is looked at next, null for a feed that has ended. `failures` counts the failed looks
-    since the last good one, and `problem` says in words what was wrong with the latest. Times are ms since
-    1970."""
+    """A feed that the user follows. `number` is its permanent id.
+
+    `every` is the time between two checks in ms. `entries` counts its entries on this computer. `looked` is
+    the time of the last check, and `next` that of the next one, or null if the feed has ended. `failures`
+    counts the failed checks since the last good one, and `problem` describes the latest failure. Times are in
+    ms since 1970.
+    """
 
     number: int
     url: str
@@ -46,7 +55,7 @@ class Feed:
 
 @dataclass(frozen=True, slots=True)
 class EntryFilter:
-    """`feed` is a number, an address or a title; null for all feeds."""
+    """The parameters for listing feed entries. `feed` is a number, address or title, or null for all."""
 
     feed: str | None = None
     unread: bool = False
@@ -56,18 +65,18 @@ class EntryFilter:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """`enclosures` counts its recordings and files."""
+    """An entry of a followed feed. `enclosures` counts its recordings and files."""
 
     item: ItemSummary
     unread: bool
     enclosures: int
     downloaded: bool = False
-    """One of its recordings is here."""
+    """One of its recordings is on this computer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entries:
-    """Newest first. `total` and `unread` count all that the filter admits."""
+    """A list of feed entries, the newest first. `total` and `unread` count all that match the filter."""
 
     entries: tuple[Entry, ...]
     total: int
@@ -76,7 +85,10 @@ class Entries:
 
 @dataclass(frozen=True, slots=True)
 class SeenEntries:
-    """`items` are ids of entries; null for all of `feed`, or of all feeds."""
+    """A request to mark feed entries as read.
+
+    `items` are their ids. Null means all entries of `feed`, or of all feeds.
+    """
 
     feed: str | None = None
     items: tuple[str, ...] | None = None
@@ -84,15 +96,19 @@ class SeenEntries:
 
 @dataclass(frozen=True, slots=True)
 class Feeds:
-    """By title."""
+    """The feeds that the user follows, sorted by title."""
 
     feeds: tuple[Feed, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class AddedFeeds:
-    """`known` were followed already. `refused` are addresses that are none. `entries` came at once; those of
-    a list of feeds come later. `older` entries of the feed were left out."""
+    """The result of following feeds.
+
+    `known` are the feeds that were followed already, and `refused` the addresses that are not valid.
+    `entries` counts the entries that were fetched at once. Those of an OPML file's feeds are fetched later.
+    `older` counts the older entries that were left out.
+    """
 
     added: tuple[Feed, ...]
     known: tuple[Feed, ...] = ()
@@ -103,14 +119,17 @@ class AddedFeeds:
 
 @dataclass(frozen=True, slots=True)
 class RefreshFeedsRequest:
-    """`feeds` are numbers, addresses or titles; none for all."""
+    """A request to check feeds for new entries.
+
+    `feeds` are numbers, addresses or titles, or empty for all.
+    """
 
     feeds: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class FeedProblem:
-    """`title` names the feed, `problem` says what is wrong."""
+    """A feed that could not be checked, by its `title`, and the reason."""
 
     title: str
     problem: str
@@ -118,8 +137,10 @@ class FeedProblem:
 
 @dataclass(frozen=True, slots=True)
 class RefreshedFeeds:
-    """`new` entries came, `changed` have a new version. `waiting` are feeds whose site must be left alone for
-    now."""
+    """The result of checking feeds. `new` counts new entries, and `changed` those with a new version.
+
+    `waiting` are the feeds whose site must not be asked again yet.
+    """
 
     feeds: int
     new: int
@@ -130,7 +151,7 @@ class RefreshedFeeds:
 
 @dataclass(frozen=True, slots=True)
 class RemovedFeed:
-    """`retracted` counts the entries that were deleted with it."""
+    """A feed that the user no longer follows. `retracted` counts the entries that were deleted with it."""
 
     feed: Feed
     retracted: int = 0
@@ -138,14 +159,17 @@ class RemovedFeed:
 
 @dataclass(frozen=True, slots=True)
 class FeedList:
-    """The feeds as an OPML file."""
+    """The followed feeds, as the text of an OPML file."""
 
     opml: str
 
 
 @dataclass(frozen=True, slots=True)
 class DownloadRequest:
-    """`item` is an entry of a feed; `number` counts its enclosures from 1. Its transcript comes too."""
+    """A request to download a recording or file of the feed entry `item`, with its transcript.
+
+    `number` chooses among the entry's enclosures, counted from 1.
+    """
 
     item: str
     number: int = 1
@@ -155,7 +179,7 @@ class DownloadRequest:
 
 @dataclass(frozen=True, slots=True)
 class Download:
-    """The private item that an enclosure has become."""
+    """The private item that a downloaded enclosure has become."""
 
     item: str
     title: str
@@ -169,8 +193,11 @@ MAX_ITEMS = 1_000
 
 @dataclass(frozen=True, slots=True)
 class Podcast:
-    """The facts of a show. `cover` is the web address of its picture. `category` is one of Apple's, with a
-    slash before a subcategory. Without `lang`, it has the language of most episodes."""
+    """The description of a podcast, for its feed.
+
+    `cover` is the web address of its picture. `category` is one of Apple's, with a slash before a
+    subcategory. Without `lang`, it has the language of most episodes.
+    """
 
     title: str = ""
     description: str = ""
@@ -182,10 +209,12 @@ class Podcast:
 
 @dataclass(frozen=True, slots=True)
 class FeedChoice:
-    """Items for an Atom feed, the newest first: the user's own public ones. `author` chooses those of another
-    person, `everybody` those of all people. `query` has words, or the name of a saved question. `audience`:
-    items that these people may read as well, `trusted` or `private`. With `podcast` the feed is RSS 2.0, and
-    has only recordings and films."""
+    """The selection of items for an Atom feed, the newest first. By default, the user's own public items.
+
+    `author` selects the items of another person, and `everybody` those of all people. `query` has search
+    words, or the name of a saved question. An `audience` of `trusted` or `private` adds the items that this
+    audience may read. With `podcast` the feed is RSS 2.0, and has only recordings and films.
+    """
 
     tags: tuple[str, ...] = ()
     author: str | None = None
@@ -200,8 +229,11 @@ class FeedChoice:
 
 @dataclass(frozen=True, slots=True)
 class ExportFeedRequest:
-    """`path` is the absolute path of the file. Pictures and recordings lie in a folder beside it, whose
-    address begins with `base` (empty: readers find it beside the feed)."""
+    """A request to write a feed to the file at the absolute `path`.
+
+    Pictures and recordings go into a folder beside it. That folder's address begins with `base`. If `base` is
+    empty, feed readers look for it beside the feed.
+    """
 
     path: str
     choice: FeedChoice = FeedChoice()
@@ -210,8 +242,11 @@ class ExportFeedRequest:
 
 @dataclass(frozen=True, slots=True)
 class ExportedFeed:
-    """`entries` of the feed, and `media` files beside it in `folder`. `missing` are titles of items whose
-    content could not be had. `earlier` is as in `BundleWritten`."""
+    """The result of writing a feed to a file.
+
+    `entries` counts its entries, and `media` the files beside it in `folder`. `missing` are the titles of
+    items whose content was not available. `earlier` is as in `BundleWritten`.
+    """
 
     path: str
     entries: int
@@ -223,7 +258,10 @@ class ExportedFeed:
 
 @dataclass(frozen=True, slots=True)
 class ServedFeed:
-    """Feed that the daemon serves on this machine. Who knows its `address` can read it."""
+    """A feed that the daemon serves on this computer. Anybody who knows its `address` can read it.
+
+    `made` is the time at which it was created.
+    """
 
     number: int
     address: str
@@ -238,6 +276,12 @@ class ServedFeeds:
 
 @dataclass(frozen=True, slots=True)
 class FeedRemoval:
+    """The options for unfollowing a feed.
+
+    With `entries` its entries are deleted too, except those that the user tagged, rated, commented on or
+    edited.
+    """
+
     entries: bool = False
 
 

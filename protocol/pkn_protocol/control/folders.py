@@ -1,4 +1,4 @@
-"""Shapes of `/v1/folders`: followed folders."""
+"""Shapes of `/v1/folders`: folders on the disk whose changes pkn publishes by itself."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from pkn_protocol.control.work import (
 from pkn_protocol.values import dataclass
 
 DEFAULT_REST_S = 60.0
-"""Editors save while people think. Within a minute most people have finished the line."""
+"""The seconds for which a file must be unchanged before it is published.
+
+Editors save while people think. Within a minute most people have finished the line.
+"""
 MAX_REST_S = 86_400.0
 MAX_FOLDERS = 100
 
@@ -29,34 +32,37 @@ PAUSED = "paused"
 
 @dataclass(frozen=True, slots=True)
 class FollowRequest:
-    """Import the folder `path` (absolute), then follow it. A folder that is followed already is imported
-    again. Without `audience` and `rest_s` it keeps its own, or gets the defaults. `widen`: the user's yes to
-    more readers than files had; it counts for this import alone."""
+    """A request to import the folder at the absolute `path`, and then to follow its changes.
+
+    A folder that is followed already is imported again. Without `audience` and `rest_s` it keeps its
+    settings, or gets the defaults. `widen` is the user's consent to more readers than the files had. It
+    counts for this import alone.
+    """
 
     path: str
     audience: str | None = None
     rest_s: float | None = None
     widen: bool | None = None
     folder: str | None = None
-    """The folder of the tree that the files lie below."""
+    """The folder of the audience's tree that the files are put under."""
     folder_names: bool | None = None
-    """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
+    """Whether readers see the names of subfolders. Null means yes, unless it was imported without before."""
     pages: bool | None = None
-    """Its notes become pages. False: new files are notes again."""
+    """Its notes become pages. With false, new files become notes again."""
     continues: bool = False
-    """The user's yes to continuing the items that other present members made of the same files."""
+    """The user's consent to continue the items that other present members made of the same files."""
 
 
 @dataclass(frozen=True, slots=True)
 class UnfollowRequest:
-    """Stop following the folder `path`; its items stay."""
+    """A request to stop following the folder `path`. Its items stay."""
 
     path: str
 
 
 @dataclass(frozen=True, slots=True)
 class ShareKeptRequest:
-    """The user's yes to these `files` among the `kept_back` of the followed folder `path`."""
+    """A request to share `files` that are listed in `kept_back` of the followed folder `path`."""
 
     path: str
     files: tuple[str, ...]
@@ -64,15 +70,15 @@ class ShareKeptRequest:
 
 @dataclass(frozen=True, slots=True)
 class FollowedFolder:
-    """Folder whose changes are published after `rest_s` seconds without a change.
+    """A folder whose changes are published after `rest_s` seconds without a further change.
 
-    `audience` is that of new files. `state` is `watched`, `scanned` (the system tells of no changes there, so
-    the daemon looks now and then), `away` (no volume, or no files), `starting` or `paused` (until
-    `/v1/review`); later releases may add others.
+    `audience` is that of new files. `state` is `watched`, `scanned` (the system reports no changes there, so
+    the daemon checks now and then), `away` (no volume, or no files), `starting` or `paused` (until
+    `/v1/review`). Later releases may add others. `note` explains the state.
 
-    `note` has the reason in words. `files` were published from the folder, `waiting` have changed and
-    are not out yet. `gone` are items of deleted files; `left`, `failed`, `notes` and `ignored` are as in a
-    summary of an import.
+    `files` counts the files that were published from the folder, and `waiting` those whose changes are not
+    published yet. `gone` are the items of deleted files. `left`, `failed`, `notes` and `ignored` are as in
+    `ImportSummary`.
     """
 
     path: str
@@ -88,10 +94,10 @@ class FollowedFolder:
     notes: tuple[FileNote, ...] = ()
     ignored: tuple[IgnoredFile, ...] = ()
     unasked: bool = False
-    """The names of its subfolders wait for `folder_names`."""
+    """The user has not yet decided, by `folder_names`, whether readers see the names of its subfolders."""
     pages: bool = False
     kept_back: tuple[FileNote, ...] = ()
-    """Files and folders that wait for a yes; `note` is the reason."""
+    """Files and folders that are not shared until the user agrees. The `note` of each is the reason."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/invitations` and `/v1/joins`."""
+"""Shapes for inviting people (`/v1/invitations`), and for accepting an invitation (`/v1/joins`)."""
 
 from __future__ import annotations
 
@@ -20,28 +20,31 @@ class InvitationState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class InviteRequest:
-    """`minutes` until it expires (null: a week); `petname` for the guest (null: the name that they claim);
-    `addresses` besides those of the machine, as HOST[:PORT]. With `circle` it is a link into that circle."""
+    """A request to create an invitation. With `circle` it is a link for joining that circle.
+
+    It expires after `minutes`, by default a week. `petname` is the user's name for the guest, by default the
+    name that they claim. `addresses` are added to this computer's own, each as HOST[:PORT].
+    """
 
     minutes: int | None = None
     petname: str | None = None
     addresses: tuple[str, ...] = ()
     circle: str | None = None
     reader: bool = False
-    """The link admits readers."""
+    """People who join by the link get the reader role."""
 
 
 @dataclass(frozen=True, slots=True)
 class Invitation:
-    """An invitation made here. `invitation` is the text for the guest, at most 150 characters.
+    """An invitation that this computer created. `invitation` is the guest's text, of up to 150 characters.
 
-    Times are in ms since the epoch. `kind` is `person`, or `device` for a machine of one's own.
-    `local`: only programs on this machine reach the addresses. `person` is the did:key of the guest who used
-    it, `name` their claimed name. `introducers` are the addresses of friends who pass the guest on.
-    `open_port` is a sentence about the port that the router has opened.
+    Times are in ms since the epoch. `kind` is `person`, or `device` for another computer of the user. `local`
+    says that only programs on this computer can reach the addresses. `person` is the did:key of the guest who
+    used it, and `name` their claimed name. `introducers` are the addresses of friends who relay the guest's
+    connection. `open_port` is a sentence about the port that the router has opened.
 
-    A link has the kind `circle`, and names it. It is `suspended`, with the state `expired`, after a removal
-    or a restore.
+    A link for joining a circle has the kind `circle`, and names that circle. After a removal or a restore it
+    is `suspended`, with the state `expired`.
     """
 
     number: int
@@ -61,45 +64,53 @@ class Invitation:
     circle: str | None = None
     suspended: bool = False
     reader: bool = False
-    """The link admits readers."""
+    """People who join by the link get the reader role."""
     mailbox: bool = False
     """Guests are asked for the place of the circle's mailbox."""
 
 
 @dataclass(frozen=True, slots=True)
 class Invitations:
-    """The oldest first."""
+    """The invitations that this computer created, the oldest first."""
 
     invitations: tuple[Invitation, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class JoinRequest:
-    """`invitation` may stand in a longer text; `petname` for the inviter (null: the name that they claim)."""
+    """A request to accept an invitation. `invitation` may be part of a longer text.
+
+    `petname` is the user's name for the inviter, by default the name that they claim.
+    """
 
     invitation: str
     petname: str | None = None
     yes: bool = False
-    """The answer to the error `unconfirmed`, for a link that gives a known circle other admins."""
+    """The user's confirmation after the error `unconfirmed`, if a link gives a known circle other admins."""
     mailbox: MailboxPlace | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class OfferRequest:
-    """`invitation` is the text of an invitation file. The browser shows it, and only its user joins."""
+    """A request to show an invitation in the browser, where the user decides whether to join.
+
+    `invitation` is the text of an invitation file.
+    """
 
     invitation: str
 
 
 @dataclass(frozen=True, slots=True)
 class Unreached:
-    """Address at which the inviter was not reached, and why."""
+    """An address at which the inviter was not reached, and the reason."""
 
     address: str
     problem: str
 
 
 class JoinState(StrEnum):
+    """The progress of an accepted invitation. `ended` means that the daemon has stopped trying."""
+
     TRYING = "trying"
     JOINED = "joined"
     ENDED = "ended"
@@ -107,11 +118,11 @@ class JoinState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Joining:
-    """An invitation of somebody else. The daemon goes on `trying` until it reaches the inviter or the
-    invitation expires.
+    """An attempt to join by another person's invitation.
 
-    `problems` are those of the last try, `ended` says why there will be no other. `person` is the inviter,
-    once joined; a link gives the `circle` instead. Times are in ms since the epoch.
+    The daemon goes on `trying` until it reaches the inviter or the invitation expires. `problems` are those
+    of the last try, and `ended` says why there will be no other. After joining, `person` is the inviter, or
+    for a link `circle` is the circle. Times are in ms since the epoch.
     """
 
     number: int
@@ -135,7 +146,7 @@ class Joining:
 
 @dataclass(frozen=True, slots=True)
 class Joins:
-    """The oldest first; those that joined are no longer listed."""
+    """The attempts to join that have not succeeded, the oldest first."""
 
     joins: tuple[Joining, ...]
 

@@ -1,4 +1,7 @@
-"""Shapes of one item: publishing, editing, retracting, showing; and of `/v1/tags`. Units: `summaries`."""
+"""Shapes for publishing, editing, retracting and showing an item, and of `/v1/tags`.
+
+Ids and units are as in `summaries`.
+"""
 
 from __future__ import annotations
 
@@ -23,23 +26,24 @@ from pkn_protocol.values import dataclass
 
 MAX_COPIED_BYTES = 64 * 1024 * 1024
 MAX_RATINGS_BY = 100
-"""Single ratings in a reply; `mean` and `count` are of all."""
+"""The most individual ratings in a reply. `mean` and `count` cover all ratings."""
 MAX_WAIT_MS = 600_000
 PAGE_LENGTH = 50
-"""Versions, comments or backlinks on one page."""
+"""The number of versions, comments or backlinks on one page of a reply."""
 MAX_PAGES = 1_000_000
 DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION, NOT_AT_ALL = "direct", "through-author", "suggest", "none"
 
 
 @dataclass(frozen=True, slots=True)
 class PublishRequest:
-    """Exactly one of `path` (absolute), `text` and `url` (a bookmark; `text` may go with it as a note).
+    """A request to publish a file (an absolute `path`), a `text` or a bookmark (`url`).
 
-    `secret`: also what holds keys or passwords, which is refused otherwise unless it is private. `copy`: keep
-    the content of `path` here, so that the file need not stay; MAX_COPIED_BYTES at most. `keep_metadata`: a
-    picture or a film keeps what its camera wrote into it, the place among it, also for others. `fetch`: read
-    the page of a bookmark, for its title, an excerpt and its words. `widen`: the user's yes to more readers
-    than it had. If it is null, `secret` counts as that yes.
+    It has exactly one of these, except that a bookmark may have `text` as its note. `secret` allows content
+    with keys or passwords, which is otherwise refused unless it is private. `copy` stores the content of
+    `path`, up to `MAX_COPIED_BYTES`, so that the file need not stay. With `keep_metadata` a picture or film
+    keeps its camera data for all readers, including the location. `fetch` reads a bookmark's web page, for
+    its title, an excerpt and its text. `widen` is the user's consent to more readers than the item had. If it
+    is null, `secret` counts as that consent.
     """
 
     path: str | None = None
@@ -63,20 +67,22 @@ class PublishRequest:
     replace_page: bool = False
     """Save the fetched page even if it is much shorter than the saved one."""
     can_ask: bool = False
-    """The client can ask its user. A page that shows what a shape has covered then needs `secret` too."""
+    """The client can ask its user. A page that reveals text that a drawn shape had covered needs `secret`."""
     relays: bool = False
-    """As `onward`, and they may pass it on to a team too. The user has agreed in words that name teams."""
+    """As `onward`, and readers may pass it on to a team too. The user's consent has mentioned teams."""
 
 
 @dataclass(frozen=True, slots=True)
 class EditRequest:
-    """At least one field; what is absent stays as it was. `tags` replaces all of them. Without `kind` an item
-    that is a text takes no content that is none. Without `title` a new text's front matter may say one, and
-    a title that pkn made of the old text follows the new one.
+    """A request to write an item's next version. It has at least one field, and absent fields stay.
 
-    `base` is the id of the version that the change was made from: what others wrote since stays beside the
-    new version. `restore` makes the named version the current one again, whatever is current now. Naming a
-    head of an item in the trash only takes the item out.
+    `tags` replaces all tags. Without `kind`, an item that is a text refuses content that is not a text.
+    Without `title`, the new text's front matter may set one, and a title that pkn derived from the old text
+    is derived again.
+
+    `base` is the id of the version that the change was made from. Versions that others wrote since stay
+    beside the new one. `restore` makes the named version the current one again, whatever is current now.
+    Naming a head of an item in the trash only takes the item out of the trash.
     """
 
     path: str | None = None
@@ -88,14 +94,17 @@ class EditRequest:
     base: str | None = None
     restore: bool = False
     shown: tuple[str, ...] = ()
-    """As `base`, from the item's `shown`. Changes since then are merged in, unless they conflict."""
+    """Like `base`, with the item's `shown`. Changes since then are merged in, unless they conflict."""
     folder: str | None = None
     """Its folder in the tree of its circle or author, such as "policies/travel"."""
     suggest: bool = False
-    """The author gets the change as a comment, with `message`. So does an edit `through-author`."""
+    """Send the change to the author as a comment, with `message`. A `through-author` edit is sent so too."""
     message: str = ""
     files_in: str | None = None
-    """Absolute path where the text's paths begin. Newly shown files, as `![](a.png)`, are attached."""
+    """The absolute folder that the text's paths are relative to. Newly embedded files are attached.
+
+    A text embeds a file as in `![](a.png)`.
+    """
     append: str | None = None
     """Text to add at the end of the current one, in place of `path` and `text`."""
     onward: bool = False
@@ -104,10 +113,10 @@ class EditRequest:
 
 @dataclass(frozen=True, slots=True)
 class Published:
-    """The record that was written; after an edit `id` is the new version's, `item` the first one's.
+    """The version that was published. `id` is this version's id, and `item` that of the first version.
 
-    `readers` is how many people can read it, null for public. `unchanged`: nothing was written, since this
-    version of the file's or the bookmark's item says it all already.
+    `readers` is the number of people who can read it, or null for public. `unchanged` says that nothing was
+    written, since this version of the file or bookmark already has the same content.
     """
 
     id: str
@@ -125,8 +134,12 @@ class Published:
 
 @dataclass(frozen=True, slots=True)
 class Retracted:
-    """`id` is the item's, `retraction` the record that says so, `versions` how many were deleted here.
-    `attachments`: own pictures and files that the retracted texts showed."""
+    """The result of retracting an item.
+
+    `id` is the item's id, and `retraction` the record that retracts it. `versions` counts the versions that
+    were deleted on this computer. `attachments` are the user's pictures and files that the retracted texts
+    showed.
+    """
 
     id: str
     retraction: str
@@ -141,18 +154,20 @@ class Retracted:
     """As in `RetractedItem`."""
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    """Those of the `notes` that do not just describe the act."""
+    """The `notes` that say more than what the action did."""
     losses: Losses | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class RetractOptions:
-    """An item that the user alone wrote is retracted. The options matter for the others in a circle.
+    """The options for retracting an item of a circle that other people have written on.
 
-    `archive`: the user's page that others wrote on goes into the trash. Without it, it also loses the user's
-    old versions. Of another person's item, only the user's own versions are taken back.
-    `trash`: any item that the user may edit goes into the trash.
-    `others`, without these two: an admin erases other people's work, also one version or a comment.
+    An item that only the user wrote is simply retracted. With `archive`, the user's page that others wrote on
+    goes into the trash. Without it, the page also loses the user's old versions. Of another person's item,
+    only the user's own versions are taken back.
+
+    With `trash`, any item that the user may edit goes into the trash. With `others` and neither of these two,
+    an admin erases other people's work, or one version or comment of it.
     """
 
     archive: bool = False
@@ -161,8 +176,10 @@ class RetractOptions:
 
 
 class TextState(StrEnum):
-    """Why `text` is there or not: `cut` when it is longer than a reply carries (`/payload` has all of it),
-    `none` when the content is not a text, `unreachable` when nobody online holds it.
+    """Whether an item's `text` is complete, or why it is missing.
+
+    `cut` means that it is too long for a reply, and `/payload` has all of it. `none` means that the content
+    is not a text, and `unreachable` that no online peer has it.
     """
 
     WHOLE = "whole"
@@ -184,8 +201,10 @@ class RatingBy:
 
 @dataclass(frozen=True, slots=True)
 class Ratings:
-    """Ratings by the user and people within the horizon. `mean` of 1 to 5; null without ratings. `by` has the
-    newest, at most MAX_RATINGS_BY."""
+    """An item's ratings by the user and by people within the horizon.
+
+    `mean` is from 1 to 5, or null without ratings. `by` has the newest ratings, at most `MAX_RATINGS_BY`.
+    """
 
     mean: float | None
     count: int
@@ -205,7 +224,7 @@ class TagBy:
 
 @dataclass(frozen=True, slots=True)
 class Cutting:
-    """An item made of a part of this one; as `cut_from`, the item that this one was made of."""
+    """A cutting: an item made from a part of another. In `cut_from` it describes the original instead."""
 
     id: str
     title: str
@@ -217,7 +236,7 @@ class Cutting:
 
 @dataclass(frozen=True, slots=True)
 class ShareBy:
-    """One person's passing on of the item to their own readers, with an optional note."""
+    """One person's share of the item with their own readers, with an optional note."""
 
     id: str
     author: str
@@ -230,7 +249,10 @@ class ShareBy:
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """Another item, named. `stranger`: it links here, and its author is beyond the horizon."""
+    """The id and title of another item.
+
+    `stranger` says that it links to this item, and that its author is beyond the horizon.
+    """
 
     id: str
     title: str
@@ -240,7 +262,7 @@ class Reference:
 
 @dataclass(frozen=True, slots=True)
 class Linked:
-    """An item that the text links to. Links call it by `name`, which is its file's, or by `title`."""
+    """An item that the text links to. Links refer to it by its file's `name`, or by its `title`."""
 
     id: str
     title: str
@@ -250,7 +272,7 @@ class Linked:
 
 @dataclass(frozen=True, slots=True)
 class WaitingEdits:
-    """A friend's page with the user's edits that its author has not taken in yet."""
+    """A friend's page as it reads with the user's edits, which its author has not accepted yet."""
 
     text: str
     title: str
@@ -260,7 +282,7 @@ class WaitingEdits:
 
 @dataclass(frozen=True, slots=True)
 class TimedParagraph:
-    """Words that begin so many `seconds` into a recording."""
+    """A paragraph of a transcript, which begins `seconds` into the recording."""
 
     seconds: int
     text: str
@@ -269,7 +291,7 @@ class TimedParagraph:
 
 @dataclass(frozen=True, slots=True)
 class Recording:
-    """A recording or film that a page plays. `id` is its version."""
+    """A recording or film that a page plays. `id` is the id of its version."""
 
     id: str
     item: str
@@ -279,22 +301,26 @@ class Recording:
 
 @dataclass(frozen=True, slots=True)
 class ItemDetail:
-    """The record's fields, what others said about the item, and its text.
+    """An item in full: its record's fields, other people's remarks on it, and its text.
 
-    `id` is the version shown, `item` the first version's, `by` the device that signed, `heads` every
-    current version (two when two people wrote at once), `related` are items here that are like it.
-    `comments` is a flat list, oldest first; `tags_by` has tags of the user and of people within the horizon.
-    `targets` has the id of the item that each link means, by the link as the text has it.
-    `cut_from` is the item that this one is a cutting of, where it is here.
-    `lost_original` says what has become of the own file that the content is read from, if it is not what it
-    was when it was published. `width` and `height` (pixels), `duration_ms` and `pages` are those of a content
-    that is here and has them. The record may state the length too.
-    `cover`: a recording has a picture. `has_page`: `excerpt` is of the web page
-    at `url`. `page_text` is its readable text, on its author's own machines. `from_feed`: it is an entry of
-    a feed, with so many `enclosures` to download. `document_text` is the text that was extracted from a
-    document, or its beginning if `document_cut`. `missing_text` says why some or all of it is missing.
-    `hidden_comments` also stand in `text`, unless the request has `hidden=0`; `size` is that of the shared
-    content. `source_file` is the file that the item comes from.
+    `id` is the version shown, `item` the id of the first version, and `by` the device that signed. `heads`
+    are all current versions. There are two when two people wrote at once. `related` are similar items on this
+    computer. `comments` is a flat list, oldest first. `tags_by` has the tags of the user and of people within
+    the horizon. `targets` maps each link, as the text has it, to the id of its item. `cut_from` is the
+    original of a cutting, if that is on this computer.
+
+    `lost_original` says what has become of the user's file that the content is read from, if that is no
+    longer as it was published. `width` and `height` (in pixels), `duration_ms` and `pages` are set if the
+    content is on this computer and has them. The record may state the length too. `cover` says that a
+    recording has a picture.
+
+    `has_page` says that `excerpt` is from the web page at `url`. `page_text` is that page's readable text,
+    which only the author's own computers have. `from_feed` marks an entry of a feed, and `enclosures` counts
+    its files to download. `document_text` is the text that was extracted from a document, or its beginning if
+    `document_cut` is set. `missing_text` says why some or all of it is missing.
+
+    `hidden_comments` also stand in `text`, unless the request has `hidden=0`. `size` is that of the shared
+    content. `source_file` is the file that the item was published from.
     """
 
     id: str
@@ -358,7 +384,7 @@ class ItemDetail:
     joint: bool = False
     """The user began this page of a circle, and others wrote on it."""
     shown: tuple[str, ...] = ()
-    """The versions that `text` stands for. The other `heads` cannot be merged, and stand beside it."""
+    """The versions that `text` is the merge of. The other `heads` cannot be merged, and are shown apart."""
     folder: str = "/"
     attached_to: ParentNote | None = None
     missing_links: tuple[str, ...] = ()
@@ -366,20 +392,20 @@ class ItemDetail:
     link: str = ""
     """The address that opens the item on each reader's machine."""
     editing: str | None = None
-    """The way to change it: `direct`, `through-author`, `suggest`, or `none` outside its circle."""
+    """How the user can change it: `direct`, `through-author`, `suggest`, or `none` outside its circle."""
     decides: bool = False
     """The user owns it, and decides on suggestions."""
     friends_edit: bool = False
-    """It is a page for `trusted` that takes its readers' edits."""
+    """It is a page for `trusted` that accepts its readers' edits."""
     moved_to: str | None = None
     """The item that has taken its place."""
     earlier: tuple[str, ...] = ()
     """The last versions of the items whose place it took. Old versions and comments are there."""
     mentions: tuple[Mention, ...] = ()
     verdicts: tuple[Verdict, ...] = ()
-    """The marks on this very text, newest first."""
+    """The review marks on exactly this text, newest first."""
     waiting: WaitingEdits | None = None
-    """The user's next edit goes on from this."""
+    """The page with the user's edits that are not accepted yet. The user's next edit starts from it."""
     begun_by: Contributor | None = None
     """The item's first writer, if `author` is a later editor."""
     author_left: bool = False
@@ -387,7 +413,7 @@ class ItemDetail:
     colleague: bool = field(default=False, kw_only=True)
     """The author shares a team with the user, and is not trusted."""
     conflicts: int = 0
-    """The places where `text` has two wordings, between lines of `<<<<<<<`, `=======` and `>>>>>>>`."""
+    """The number of places where `text` has two wordings, between `<<<<<<<`, `=======` and `>>>>>>>`."""
     awaited: tuple[Contributor, ...] = ()
     """The writers of newer versions whose texts have not arrived. An edit is merged with these later."""
     trashed: int | None = None
@@ -402,21 +428,21 @@ class ItemDetail:
     reader: bool = False
     """The user is a reader in its circle, and so can only comment and suggest."""
     comment_count: int = 0
-    """The comments of all pages."""
+    """The number of all its comments, not only of those in this reply."""
     backlink_count: int = 0
-    """The backlinks of all pages."""
+    """The number of all its backlinks, not only of those in this reply."""
     sign_offs: Standing | None = None
     """Requests to read it, the user's signature, and its approval."""
     annexes: tuple[Reference, ...] = ()
     """The files that hold its signatures and comments from before it moved."""
     passing: Passing | None = None
-    """Only for a question."""
+    """For a question: whether and to whom it can be passed on."""
     conversation: Conversation | None = field(default=None, kw_only=True)
-    """Only for a question."""
+    """For a question: its state and solution."""
     speaker: str | None = field(default=None, kw_only=True)
     """As in `ItemSummary`."""
     origin: NoteOrigin | None = field(default=None, kw_only=True)
-    """Only for a note that came with an answer, or was kept of one."""
+    """The source of a note that was enclosed with an answer, or was kept from one."""
     through: str | None = field(default=None, kw_only=True)
     """The name of the person through whom an item from beyond the horizon came."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
@@ -428,11 +454,11 @@ class ItemDetail:
     feed: str | None = field(default=None, kw_only=True)
     """The title of the feed whose entry it is."""
     spoken: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
-    """The words of a recording or a transcript. Faces show them in place of `document_text`."""
+    """The words of a recording or a transcript. Front ends show them in place of `document_text`."""
     recordings: tuple[Recording, ...] = field(default=(), kw_only=True)
-    """The item itself, those that it transcribes, or those that were downloaded for this entry of a feed."""
+    """The recordings to play: the item itself, those that it transcribes, or a feed entry's downloads."""
     transcripts: tuple[Reference, ...] = field(default=(), kw_only=True)
-    """Likewise, with their file names as titles. `spoken` is from the first one that is on this machine."""
+    """Their transcripts, with file names as titles. `spoken` is from the first that is on this computer."""
     episode: str | None = field(default=None, kw_only=True)
     """The entry of a feed for which this recording or transcript was downloaded."""
     offers_transcript: bool = field(default=False, kw_only=True)
@@ -443,8 +469,10 @@ class ItemDetail:
     """The recognised words of a recording whose `spoken` words are those of a transcript."""
     recognition: RecognitionOutcome | None = field(default=None, kw_only=True)
     may_correct: bool = field(default=False, kw_only=True)
+    """The user may correct the recognised words."""
 
     def for_editor(self) -> ItemDetail:
+        """Return the item as the editor should open it, with the user's `waiting` edits applied."""
         if (waiting := self.waiting) is None:
             return self
         return replace(self, text=waiting.text, title=waiting.title, tags=waiting.tags, shown=waiting.shown)
@@ -452,12 +480,15 @@ class ItemDetail:
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """`head`: one of the item's current versions; `own`: written by the user; `ref`: what to type for it.
+    """One version in an item's history.
 
-    `number` counts from the oldest version, 1: ITEM@3 is the third, until an older one arrives. `hidden` says
-    why readers here do not see it: `stranger`, since its author is beyond the horizon, `not-author`, since
-    only pages can be continued by others, or `newer`, since it has a field that this program does not know.
-    `late`: it missed an erasure of words, and only its writers and admins get it.
+    `head` marks a current version, and `own` one that the user wrote. `ref` is the reference to type for it.
+    `number` counts from 1 for the oldest version, so ITEM@3 is the third until an older one arrives.
+
+    `hidden` says why readers on this computer do not see it. With `stranger` its author is beyond the
+    horizon. With `not-author` another person continued an item that is not a page. With `newer` it has a
+    field that this program does not know. With `late` it missed an erasure of words, and only its writers and
+    admins get it.
     """
 
     id: str
@@ -480,38 +511,43 @@ class Version:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """Newest first."""
+    """The versions of an item, the newest first."""
 
     item: str
     versions: tuple[Version, ...]
     total: int = 0
-    """The versions of all pages."""
+    """The number of all its versions, not only of those in this reply."""
 
 
 @dataclass(frozen=True, slots=True)
 class HistoryOptions:
-    """`page` 1 has the newest 50 versions, and 2 those before. Page 0 has all."""
+    """The parameters for listing versions. `page` 1 has the newest 50, 2 the next older, and 0 all."""
 
     page: int = between(0, MAX_PAGES, 0)
 
 
 @dataclass(frozen=True, slots=True)
 class TagCount:
+    """A tag, and the number of items that have it."""
+
     tag: str
     items: int
 
 
 @dataclass(frozen=True, slots=True)
 class Tags:
-    """Most used first."""
+    """Tags with their numbers of items, the most used first."""
 
     tags: tuple[TagCount, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class FetchSummary:
-    """The end of a fetch: whether the content of `size` bytes is here now, and how many of them, sealed ones
-    counted as they are stored."""
+    """The result of fetching an item's content from peers.
+
+    `complete` says that all its `size` bytes are on this computer now. `here` counts the bytes that are, and
+    counts sealed ones as they are stored.
+    """
 
     complete: bool
     size: int
@@ -520,11 +556,14 @@ class FetchSummary:
 
 @dataclass(frozen=True, slots=True)
 class ShowOptions:
-    """`fetch`: ask peers for a missing text. `hidden`: include the user's hidden comments.
+    """The parameters for showing an item.
 
-    `page` 1 has the newest 50 comments and backlinks, and 2 the next. Comments of other pages complete the
-    threads, and page 1 has the waiting suggestions. Page 0 has all comments, and the backlinks of page 1.
-    `trash`: look for a title in the trash first.
+    `fetch` asks peers for a missing text. `hidden` includes the user's hidden comments. `trash` looks for a
+    title in the trash first.
+
+    `page` 1 has the newest 50 comments and backlinks, and page 2 the next. Comments of other pages are added
+    to complete the threads, and page 1 has the waiting suggestions. Page 0 has all comments, and the
+    backlinks of page 1.
     """
 
     fetch: bool = True
@@ -536,13 +575,15 @@ class ShowOptions:
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Time for getting a content from peers."""
+    """The time limit for fetching an item's content from peers."""
 
     timeout_ms: int = between(1, MAX_WAIT_MS, 30_000)
 
 
 @dataclass(frozen=True, slots=True)
 class TagFilter:
+    """The parameters for listing tags."""
+
     author: str | None = None
     limit: int = between(1, 10_000, 200)
 

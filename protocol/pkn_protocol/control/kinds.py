@@ -1,6 +1,7 @@
-"""The kinds of items and of trust, by name."""
+"""The names of the kinds of items, and of the user's trust in a person."""
 
-# On its own, since commands that only filter by them start quicker without the shapes of replies.
+# This is a module of its own, so that commands that only filter by these start without loading the shapes of
+# replies.
 
 from __future__ import annotations
 
@@ -8,6 +9,8 @@ from enum import StrEnum
 
 
 class Trust(StrEnum):
+    """The user's relation to a person. `none` means neither trusted nor blocked."""
+
     SELF = "self"
     TRUSTED = "trusted"
     NONE = "none"
@@ -15,6 +18,8 @@ class Trust(StrEnum):
 
 
 class Kind(StrEnum):
+    """The kind of an item."""
+
     NOTE = "note"
     PAGE = "page"
     BOOKMARK = "bookmark"
@@ -23,4 +28,4 @@ class Kind(StrEnum):
 
 
 TEXT_KINDS = (Kind.PAGE, Kind.NOTE)
-"""A reader sees no difference between a team's pages and its notes, so one filter has both."""
+"""The kinds that one filter for texts selects, since a team's pages and notes look alike to a reader."""

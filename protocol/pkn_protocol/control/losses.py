@@ -1,4 +1,4 @@
-"""Shapes of what a deletion takes away."""
+"""Shapes that report what a deletion removes, and where erased words remain."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ INSIDE_WORDS, ELSEWHERE, NOT_CLEANED = "inside-words", "elsewhere", "not-cleaned
 
 @dataclass(frozen=True, slots=True)
 class Losses:
-    """Numbers of deleted things. `remarks` are ratings, tags and shares, and `files` are attachments.
+    """The numbers of things that a deletion removes.
+
+    `requests` are requests to read, `remarks` are ratings, tags and shares, and `files` are attachments.
 
     `unproven` counts the signatures and approvals that stay, but whose signed text is deleted.
     """
@@ -30,7 +32,7 @@ class Losses:
         return Losses(*map(sum, zip(astuple(self), astuple(other), strict=True)))
 
     def words(self, version: str = "version") -> str:
-        """Name the deleted things, as in "2 versions, 1 comment and 3 signatures"."""
+        """List the deleted things in a phrase, such as "2 versions, 1 comment and 3 signatures"."""
         counts = {
             version: self.versions,
             "comment": self.comments,
@@ -46,9 +48,10 @@ class Losses:
 
 @dataclass(frozen=True, slots=True)
 class WordHit:
-    """One occurrence of erased words in its line. Only a dry run repeats the `words` themselves.
+    """One occurrence of erased words, with the text `before` and `after` them in their line.
 
-    `place` is such as `text`, `title`, `tag`, `old version`, `comment` or `draft`.
+    Only a dry run repeats the `words` themselves. `place` says where they are, such as `text`, `title`,
+    `tag`, `old version`, `comment` or `draft`.
     """
 
     place: str

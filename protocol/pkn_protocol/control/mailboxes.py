@@ -1,4 +1,4 @@
-"""Shapes of a circle's mailbox."""
+"""Shapes of a circle's mailbox: encrypted files on a shared drive, through which its members sync."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ ADMIN_COULD_HIDE = "An admin who can still delete files there can hide their rem
 
 @dataclass(frozen=True, slots=True)
 class MailboxPlace:
-    """`address` is an absolute folder, `https://…` for WebDAV, `s3://BUCKET/…` or `s3+https://HOST/BUCKET/…`.
+    """The storage location of a mailbox, with its credentials.
 
-    For S3, `user` and `password` are the access key's id and its secret. No reply has them.
+    `address` is an absolute folder, `https://…` for WebDAV, `s3://BUCKET/…` or `s3+https://HOST/BUCKET/…`.
+    For S3, `user` and `password` are the access key's id and its secret. No reply contains them.
     """
 
     address: str
@@ -27,9 +28,10 @@ class MailboxPlace:
 
 @dataclass(frozen=True, slots=True)
 class MailboxRequest:
-    """An admin's `hint` tells members where the place is, in up to 200 bytes. Without `place` it stays.
+    """A request to set the place or the hint of a circle's mailbox. Without `place` the place stays.
 
-    A new place with a new hint moves the mailbox for all. `yes` takes a place without files of this team.
+    An admin's `hint` tells members where the place is, in up to 200 bytes. A new place with a new hint moves
+    the mailbox for all members. `yes` accepts a place that has no files of this team.
     """
 
     place: MailboxPlace | None = None
@@ -39,7 +41,10 @@ class MailboxRequest:
 
 @dataclass(frozen=True, slots=True)
 class LateGuest:
-    """A request to join whose link has expired. The guest chose the `name`; `until` is in ms since 1970."""
+    """A guest who waits to join, and whose link has expired, so that an admin must decide.
+
+    The guest chose the `name`. `until` is in ms since 1970.
+    """
 
     id: str
     name: str
@@ -48,7 +53,7 @@ class LateGuest:
 
 @dataclass(frozen=True, slots=True)
 class GuestDecision:
-    """`guest` is the name or id of a `LateGuest`."""
+    """An admin's decision on whether to admit a `LateGuest`, whose name or id is `guest`."""
 
     guest: str
     admit: bool
@@ -56,17 +61,20 @@ class GuestDecision:
 
 @dataclass(frozen=True, slots=True)
 class Mailbox:
-    """`hint` is null if the circle has no mailbox, and `address` if this machine has no place for it.
+    """The state of a circle's mailbox on this computer.
 
-    Times are in ms since 1970. `last_receipt` is that of another person. Until `waits_until` the daemon waits
-    for more files, since one removes an admin. No other member has confirmed the `pending_removals`.
+    `hint` is null if the circle has no mailbox, and `address` is null if this computer has no place for it.
+    Times are in ms since 1970. `last_round` is the time of the last sync with it, and `last_receipt` that of
+    another person's last receipt. Until `waits_until` the daemon waits for more files, because one of them
+    removes an admin. `pending_removals` are the removals of members that no other member has confirmed.
+    `removal_vanished` says that such a removal has disappeared from the mailbox.
     """
 
     circle: str
     hint: str | None = None
     address: str | None = None
     off: bool = False
-    """The user has stopped it on this machine, and is not asked for the place."""
+    """The user has turned it off on this computer, and is not asked for the place."""
     last_round: int | None = None
     last_receipt: int | None = None
     waits_until: int | None = None
@@ -76,17 +84,21 @@ class Mailbox:
     pending_removals: tuple[str, ...] = ()
     removal_vanished: bool = False
     moved: bool = False
-    """The team has left this machine's place, and `hint` describes the new one."""
+    """The team no longer uses this computer's place, and `hint` describes the new one."""
     followed: tuple[str, ...] = ()
+    """The other members who have used the place since the mailbox last moved."""
     not_followed: tuple[str, ...] = ()
-    """The other members who have not used the place since the last move."""
+    """The other members who have not used the place since the mailbox last moved."""
     unreadable: int = 0
-    """Listed files that are damaged, or cannot be fetched."""
+    """The number of listed files that are damaged, or cannot be fetched."""
     held_back: tuple[str, ...] = ()
-    """A sentence on each of the user's items that is too large; 20 at most."""
+    """A sentence on each of the user's items that is too large for the mailbox, 20 at most."""
     guests: tuple[LateGuest, ...] = ()
     undecided: tuple[str, ...] = ()
-    """The work and requests that wait there for the user's decision, also in the reply to a stop or end."""
+    """The work and requests in the mailbox that wait for the user's decision.
+
+    The reply to stopping or ending the mailbox lists them too.
+    """
     unconfirmed: bool = False
     """An admin has changed the place or hint, and `address` may be wrong. Naming a place ends this."""
     left_behind: str | None = None

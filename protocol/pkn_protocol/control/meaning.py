@@ -1,4 +1,4 @@
-"""Shapes of search by meaning."""
+"""Shapes of search by meaning (semantic search)."""
 
 from __future__ import annotations
 
@@ -12,8 +12,11 @@ MODEL_BYTES = {"english": 91_335_478, "multilingual": 479_724_006}
 
 @dataclass(frozen=True, slots=True)
 class MeaningState:
-    """`model` is the setting. `done` of `total` items have all their vectors. `ready`: queries use the model.
-    `downloaded` counts bytes during a download. `problem` says why the work has stopped."""
+    """The state of search by meaning. `model` is the value of the setting `meaning`.
+
+    `done` of `total` items have all their vectors. `ready` says that queries use the model. `downloaded`
+    counts the bytes so far during a download. `problem` says why the work has stopped.
+    """
 
     model: str
     done: int
@@ -25,7 +28,10 @@ class MeaningState:
 
 @dataclass(frozen=True, slots=True)
 class ModelOfferRequest:
-    """`item` is a question that the user has just asked or read."""
+    """A request to tell whether to offer search by meaning to the user. The daemon remembers the offer.
+
+    `item` is a question that the user has just asked or read.
+    """
 
     item: str
     stays: bool = False
@@ -34,7 +40,10 @@ class ModelOfferRequest:
 
 @dataclass(frozen=True, slots=True)
 class ModelOffer:
-    """`due`: the model `english` is off, would help with this question, and was never offered before."""
+    """The decision on whether to offer search by meaning to the user.
+
+    `due` is true if the model `english` is off, would help with this question, and was never offered before.
+    """
 
     due: bool
 

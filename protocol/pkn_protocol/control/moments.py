@@ -1,4 +1,4 @@
-"""Dates and times back as people type them, in filters and options."""
+"""Parsing of the dates, relative times and durations that people type in filters and options."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _HOURS_PER_UNIT = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 
 
 def moment_of(text: str, now: datetime) -> int:
-    """Milliseconds since the epoch of a date (2026-03-01, in the zone of `now`) or of a time back (7d).
+    """Parse a date (2026-03-01, in the zone of `now`) or a time ago (7d) to ms since the epoch.
 
     Raises:
         ValueError: it is neither, or lies beyond the calendar.
@@ -33,7 +33,7 @@ def moment_of(text: str, now: datetime) -> int:
 
 
 def period_of(text: str, now: datetime) -> str:
-    """Read a year (2019), a month (2019-03), a day or a time back, as an ISO date or its beginning.
+    """Parse a year (2019), a month (2019-03), a day or a time ago (7d) to an ISO date or its prefix.
 
     Raises:
         ValueError: it is none.
@@ -47,7 +47,7 @@ def period_of(text: str, now: datetime) -> str:
 
 
 def minutes_of(text: str) -> int:
-    """Read a time span (30min, 12h, 7d, 2w) in minutes.
+    """Parse a duration (30min, 12h, 7d, 2w) to minutes.
 
     Raises:
         ValueError: it is none.

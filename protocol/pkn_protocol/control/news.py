@@ -1,4 +1,4 @@
-"""Shapes of `/v1/news`, `/v1/watch`, `/v1/watches` and `/v1/watched`."""
+"""Shapes of news and subscriptions: `/v1/news`, `/v1/watch`, `/v1/watches` and `/v1/watched`."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from pkn_protocol.values import dataclass
 DEFAULT_LINES = 100
 MAX_LINES = 1_000
 MAX_WATCHES = 100
-"""Saved questions: each is looked at for whatever comes."""
+"""The most saved questions. Each is checked against everything that arrives."""
 MAX_WATCHED = 500
-"""Watched pages and folders: all are read whenever records come."""
+"""The most watched pages and folders. All of them are read whenever records arrive."""
 WATCH_NAME_CHARS = 64
 REMARK_ACTS = {
     "answer": "answered",
@@ -39,7 +39,7 @@ REMARK_ACTS = {
     "resolved": "resolved a comment on",
     "reopened": "reopened a comment on",
 }
-"""The words between a name and a title, by `NewsLine.remark`."""
+"""The phrase between a person's name and a title in a line of news, by `NewsLine.remark`."""
 TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
 ERASED, PARTLY_ERASED, LATE, KEPT, MOVED = "erased", "partly-erased", "late", "kept", "moved"
 MOVED_IN, MOVED_OUT, REFILED = "moved-in", "moved-out", "refiled"
@@ -69,13 +69,17 @@ EVENT_WORDS = {
     KEPT_AFTER_MOVE: ("moved a page that you wrote on. Your words are in", "This copy is private."),
     KEPT: ("erased words of yours, now in", "This copy is private."),
 }
-"""The words between a name and a title, and a sentence after the title, by `NewsLine.event`."""
+"""The phrase between a person's name and a title, and a sentence after the title, by `NewsLine.event`."""
 
 
 class NewsReason(StrEnum):
-    """Why something is news. `version`: a new version of what you wrote or took part in; `comment`: a remark
-    on that, and `cutting`: of that, both by somebody within your horizon; `question`: one that you or a
-    friend may answer; `match`: of a saved question; `published`: by somebody you trust."""
+    """The reason why something is news.
+
+    `version` is a new version of an item that the user wrote or took part in. `comment` is a remark on such
+    an item, and `cutting` a cutting of it, both by a person within the horizon. `question` is a question that
+    the user or a friend may answer. `match` is an item that matches a saved question. `published` is an item
+    by a person whom the user trusts.
+    """
 
     VERSION = "version"
     COMMENT = "comment"
@@ -87,33 +91,35 @@ class NewsReason(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NewsLine:
-    """One line of news: it stands for `count` items, of which `item` is the newest. `changed`: the item is a
-    later version of one that is no longer news. `watches` are the saved questions that it matches; of several
-    matches the one that they share. `heads` is how many current versions the item has: two after two people
-    wrote at once, unless these read as one text.
+    """One line of news. It stands for `count` items, of which `item` is the newest.
 
-    Of a `comment` and of what was `shared` the item is the one that it is about, as it is now. `remark` says
-    what was said: comment, answer, reply (to a comment of the user's), rating or share; later releases may
-    add others. A rating has its `value`, 1 to 5. Programs that know no `remark` find the same in the text of
-    `comment`. An entry of a feed has the reason `published`, and `feed` is the title of the feed.
+    `changed` says that the item is a later version of one that is no longer news. `watches` are the saved
+    questions that it matches, or for several items the one that they all match. `heads` is the number of the
+    item's current versions. It is two after two people wrote at once, unless their versions merge into one
+    text. An entry of a feed has the reason `published`, and `feed` is the title of the feed.
 
-    Further remarks are suggestion, edit (one that needs no yes), accepted, declined, still-true, out-of-date,
-    solved, resolved and reopened. `mention`: the comment, or else this version, names the user. `personal`:
-    the inbox counts the line. In the history, `seen` is when it was read. `plain_quote` has the remark's own
-    words without the marks of Markdown.
+    With `comment` or `shared`, the item is the one that the comment or share is about, as it is now. `remark`
+    is the kind of remark: comment, answer, reply (to a comment of the user's), rating, share, suggestion,
+    edit (one that needs no approval), accepted, declined, still-true, out-of-date, solved, resolved or
+    reopened. Later releases may add others. A rating has its `value`, from 1 to 5. Programs that do not know
+    `remark` find the same facts in the text of `comment`. `plain_quote` has the remark's own words without
+    Markdown syntax.
 
-    `event` says that the person `by` did something else than write: trashed, restored, revived (their edit
-    brought back what the user had trashed), revived-by-you (the reverse), erased, partly-erased, late (their
-    version may have words that the user erased), moved (into another circle) or kept (they erased the user's
-    words, and `item` is the private copy). Likewise late-by-you, erasure-late (a concurrent erasure undid
-    theirs), moved-away (to where the user cannot read) and kept-after-move. Later releases may add others.
-    `event_time` is when, in ms.
+    `mention` says that the comment, or else this version, mentions the user. `mention_line` is the line with
+    that mention in a page or a long comment, as it reads now. `personal` says that the inbox counts the line.
+    In the history, `seen` is the time at which it was read. `new_folder` says that the item is the empty
+    front page of a new folder.
 
-    `watched`: the user watches the item or its folder. Then moved-in, moved-out and refiled are events too.
-    One line stands for all its unread edits. For a text, `since` is the number of the version before them.
+    `event` is set if the person `by` did something other than write, at `event_time` in ms. It is trashed,
+    restored, revived (their edit brought back what the user had trashed), revived-by-you (the reverse),
+    erased, partly-erased, late (their version may have words that the user erased), late-by-you (the
+    reverse), erasure-late (a concurrent erasure undid theirs), moved (into another circle), moved-away (to
+    where the user cannot read), kept (they erased the user's words, and `item` is the private copy) or
+    kept-after-move. Later releases may add others.
 
-    `mention_line` is the line that names the user in a page or a long comment, as it reads now.
-    `new_folder`: the item is the empty front page with which a folder begins.
+    `watched` says that the user watches the item or its folder. Then moved-in, moved-out and refiled are
+    events too. One line stands for all unread edits of a watched item. For a text, `since` is the number of
+    the version before these edits.
     """
 
     reason: NewsReason
@@ -142,7 +148,7 @@ class NewsLine:
 
     @property
     def event_words(self) -> tuple[str, str]:
-        """The words between the name and the title, and a sentence after the title."""
+        """The event's phrase between the person's name and the title, and its sentence after the title."""
         if self.event == KEPT and self.by is not None and self.by.own:
             return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
         if self.event == KEPT and self.item.media_type == SIGNATURES_TYPE:
@@ -165,8 +171,11 @@ class NewsLine:
 
 @dataclass(frozen=True, slots=True)
 class Truster:
-    """A person who trusts the user, whom the user does not trust. `name` is what they claim to be called, or
-    empty; `time` in ms since the epoch is when it became known."""
+    """A person who trusts the user, but whom the user does not trust.
+
+    `name` is the name that they claim, or empty. `time` is when their trust became known, in ms since the
+    epoch.
+    """
 
     id: str
     name: str
@@ -175,9 +184,10 @@ class Truster:
 
 @dataclass(frozen=True, slots=True)
 class Joined:
-    """Person who joined by an invitation. `inviter`: it was theirs, and the daemon reached them only later.
+    """The news that a person has joined by an invitation.
 
-    `name` is the petname, or what they claim; `time` is in ms since the epoch.
+    `inviter` says that the invitation was theirs, and that the daemon reached them only later. `name` is
+    their petname, or the name that they claim. `time` is in ms since the epoch.
     """
 
     id: str
@@ -188,13 +198,13 @@ class Joined:
 
 @dataclass(frozen=True, slots=True)
 class MemberChange:
-    """Person who has joined a circle (`present`), or is no longer in it. `own`: it is the user.
+    """The news that a person has joined a circle (`present`), or is no longer in it.
 
-    `trusted`: the user trusts them, so they go on reading all that is for trusted people.
-    `asked`: they left by themselves. `removed_by` names the admins who removed them. A circle with one owner
-    shows neither.
-    `added_by` is set if they are out only because this admin added them while being removed.
-    `ends_links`: the user is an admin, and the circle's links stopped working because the person left.
+    `own` says that this person is the user. `trusted` says that the user trusts them, so they go on reading
+    everything for trusted people. `asked` says that they left of their own accord, and `removed_by` names the
+    admins who removed them. A circle with one owner shows neither. `added_by` is set if they are out only
+    because this admin added them while being removed. `ends_links` says that the user is an admin, and that
+    the circle's invitation links stopped working because the person left.
     """
 
     circle: str
@@ -221,7 +231,7 @@ class MemberChange:
 
 @dataclass(frozen=True, slots=True)
 class RefusedRemoval:
-    """Removal of `people` that this machine refused, because the removal of `remover` had arrived first."""
+    """A removal of `people` that this computer refused, because the removal of `remover` arrived first."""
 
     circle: str
     id: str
@@ -242,10 +252,11 @@ class RoleChange:
 
 @dataclass(frozen=True, slots=True)
 class News:
-    """What came since news were last marked as seen, at `looked` (null: never): first what concerns you most.
+    """The news since they were last marked as seen, with those that concern the user most first.
 
-    `total` counts items. `left` lines found no room, and come when these are seen. Whoever has shown the
-    lines marks all up to `upto` as seen. The news of people and circles is told once, too.
+    `looked` is the time of that mark, or null if there was none. `total` counts items. `left` counts the
+    lines that did not fit, and that follow once these are seen. After showing the lines, a client marks all
+    news up to `upto` as seen. News of people and circles is reported only once, too.
     """
 
     lines: tuple[NewsLine, ...]
@@ -269,7 +280,7 @@ class News:
 
 @dataclass(frozen=True, slots=True)
 class SeenRequest:
-    """With `circle` all other news stay."""
+    """A request to mark the news up to `upto` as seen. With `circle`, only that circle's news are marked."""
 
     upto: int
     circle: str | None = None
@@ -279,7 +290,7 @@ class SeenRequest:
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """`total` items are news still."""
+    """The result of marking news as seen. `total` counts the items that are still news."""
 
     total: int
     looked: int
@@ -287,7 +298,10 @@ class Seen:
 
 @dataclass(frozen=True, slots=True)
 class WatchRequest:
-    """What to look for in what comes, as in `QueryRequest`; where there are filters `query` may be empty."""
+    """A query to match against arriving items. Its fields are as in `QueryRequest`.
+
+    `query` may be empty if there are filters.
+    """
 
     query: str = ""
     tags: tuple[str, ...] = ()
@@ -305,8 +319,11 @@ class WatchRequest:
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A saved question. `query` is as typed; `tags`, `author`, `kind` and `since` are its filters, from words
-    and options. `new` counts the matches among the news."""
+    """A saved question: a query whose new matches become news.
+
+    `query` is as it was typed. `tags`, `author`, `kind` and `since` are its filters, from its words and
+    options. `made` is the time at which it was saved. `new` counts its matches among the news.
+    """
 
     name: str
     query: str
@@ -326,9 +343,10 @@ class Watch:
 
 @dataclass(frozen=True, slots=True)
 class WatchedRequest:
-    """An `item`, or a `folder` in the tree of a `circle` or an `author`. Without a folder it is the top.
+    """A request to start or stop watching an `item`, or a `folder` of a `circle` or an `author`.
 
-    A folder alone means that of the one circle that has it, or else the user's own.
+    A circle or author without a folder means the top folder. A folder alone means that of the one circle that
+    has it, or else the user's own.
     """
 
     item: str | None = None
@@ -339,7 +357,10 @@ class WatchedRequest:
 
 @dataclass(frozen=True, slots=True)
 class Watched:
-    """A watched `item` with its `folder`, or without an item a watched folder. `made` is in ms."""
+    """A watched `item` with its `folder`, or without an item a watched folder.
+
+    `made` is the time at which the user began to watch it, in ms.
+    """
 
     title: str
     made: int
@@ -353,7 +374,10 @@ class Watched:
 
 @dataclass(frozen=True, slots=True)
 class Watches:
-    """In the order in which they were saved; at most `most`. `watched` are the pages and folders."""
+    """The user's saved questions in the order of saving, and the `watched` pages and folders.
+
+    `most` is the maximum number of saved questions.
+    """
 
     watches: tuple[Watch, ...]
     most: int = MAX_WATCHES
@@ -362,15 +386,21 @@ class Watches:
 
 @dataclass(frozen=True, slots=True)
 class WatchMatch(ItemSummary):
-    """An item that came and matches. `confirmed`: phrases were found in its text, not only their words in its
-    summary."""
+    """An item that has arrived and matches the watched query.
+
+    `confirmed` says that the query's phrases were found in its text, and not only their words in its summary.
+    """
 
     confirmed: bool
 
 
 @dataclass(frozen=True, slots=True)
 class NewsFilter:
-    """`seen`: list the history of news that were read instead, the latest first."""
+    """The parameters for listing news.
+
+    If `bundle` is false, each item has a line of its own. `seen` lists the news that were already read
+    instead, the latest first.
+    """
 
     limit: int = between(1, MAX_LINES, DEFAULT_LINES)
     bundle: bool = True

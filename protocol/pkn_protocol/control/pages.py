@@ -1,4 +1,4 @@
-"""Shapes of texts by several people: merging, cuttings, and what changed between versions."""
+"""Shapes for texts by several people: merges, cuttings, and the changes between versions."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class MergeRequest:
-    """`others` are references to versions of the item, to cuttings of it, or to the item that it is a cutting
-    of; without them all current versions are merged. `text` is the result of a merge by hand.
+    """A request to merge versions of an item.
 
-    A suggestion, in place of the item or among `others`, is accepted.
+    `others` are references to versions of the item, to cuttings of it, or to the item that it is a cutting
+    of. Without them all current versions are merged. `text` is the result of a merge by hand. Naming a
+    suggestion, in place of the item or among `others`, accepts it.
     """
 
     others: tuple[str, ...] = ()
@@ -22,12 +23,12 @@ class MergeRequest:
 
 @dataclass(frozen=True, slots=True)
 class Merged:
-    """`published` is the new version. It is null while there are `conflicts`: then `text` has both wordings
-    between marks, and nothing was written.
+    """The result of a merge. `published` is the new version.
 
-    `merged` has the ids of all versions that were merged: give them as `others` with the finished text.
-    `is_based` is false where the version that all were written from cannot be had: then each difference has
-    marks.
+    If there are `conflicts`, nothing was written and `published` is null. `text` then has both wordings
+    between conflict markers. `merged` has the ids of all merged versions. Send them as `others` with the
+    finished text. `is_based` is false if their common ancestor is not available. Each difference then has
+    markers.
     """
 
     item: str
@@ -41,9 +42,12 @@ class Merged:
 
 @dataclass(frozen=True, slots=True)
 class CutRequest:
-    """One of `path` (absolute) and `text`. Without `audience` a cutting of a sealed item keeps its readers if
-    the item is the user's, and else is private. `widen`: the user's yes to more readers than their own item
-    has."""
+    """A request to make a cutting: the user's own item, made from a part of another.
+
+    It has one of `path` (absolute) and `text`. Without `audience`, a cutting of a sealed item keeps that
+    item's readers if the item is the user's, and is private otherwise. `widen` is the user's consent to more
+    readers than their own item has.
+    """
 
     path: str | None = None
     text: str | None = None
@@ -54,7 +58,7 @@ class CutRequest:
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """What changed between two versions; `diff` is a unified diff, empty where the text is the same."""
+    """The differences between two versions. `diff` is a unified diff, and empty if the text is the same."""
 
     item: str
     before: Version
@@ -68,7 +72,10 @@ class Changes:
 
 @dataclass(frozen=True, slots=True)
 class Dropped:
-    """The number of old versions that were deleted. `warnings` say what stays."""
+    """The result of deleting an item's old versions.
+
+    `versions` counts them, and `warnings` say what stays.
+    """
 
     item: str
     versions: int
@@ -77,13 +84,21 @@ class Dropped:
 
 @dataclass(frozen=True, slots=True)
 class DropPlan:
-    """`warnings` name the received and kept notes that go with the old versions of a question."""
+    """A preview of deleting an item's old versions.
+
+    `warnings` name the received and kept notes that would be deleted with the old versions of a question.
+    """
 
     warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison(Wait):
+    """The parameters for comparing two versions.
+
+    `before` and `after` are numbers or references of versions. The default is the last change.
+    """
+
     before: str | None = None
     after: str | None = None
 

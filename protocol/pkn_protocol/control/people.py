@@ -1,4 +1,4 @@
-"""Shapes of `/v1/people` and `/v1/peers`."""
+"""Shapes of the requests and replies of `/v1/people` and `/v1/peers`: known people and their devices."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class PeerState(StrEnum):
 
 
 class Found(StrEnum):
-    """How a device came to be known; `inbound`: it dialled us, and we know of no other way."""
+    """The way in which a device became known. `inbound` means only that it dialled this computer."""
 
     INBOUND = "inbound"
     MDNS = "mdns"
@@ -27,7 +27,10 @@ class Found(StrEnum):
 
 
 class Announcement(StrEnum):
-    """What became of our own mDNS announcement; `seen`: it came back, so multicast works on this machine."""
+    """The state of this computer's mDNS announcement.
+
+    `seen` means that the announcement was received back, so multicast works on this computer.
+    """
 
     OFF = "off"
     WAITING = "waiting"
@@ -37,10 +40,11 @@ class Announcement(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class PeerAddress:
-    """An address with its last success and its last error, at `worked` and `failed` in ms since the epoch.
+    """One address of a peer, with its last success and its last error.
 
-    `origin` is a value of `Found`, `invitation`, `public` for the peer's own setting, or `earlier` if an
-    earlier release noted it. `failing` says that the error came last, and `hint` is its next step.
+    `worked` and `failed` are their times, in ms since the epoch. `origin` is a value of `Found`,
+    `invitation`, `public` for the peer's own setting, or `earlier` if an earlier release recorded it.
+    `failing` says that the error is more recent than the success, and `hint` says what to do about it.
     """
 
     address: str
@@ -54,7 +58,10 @@ class PeerAddress:
 
 @dataclass(frozen=True, slots=True)
 class UnreachedPeer:
-    """A computer that was `seen` on this network, and is not reached. `device` is set if it was ever met."""
+    """A computer that was `seen` on this network, but cannot be reached.
+
+    `device` is set if this computer has ever met it.
+    """
 
     device: str | None
     name: str | None
@@ -64,13 +71,14 @@ class UnreachedPeer:
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """One known device. `device` is 64 hexadecimal digits, `author` a did:key; both are proven.
+    """A known device. `device` is 64 hexadecimal digits and `author` a did:key. Both are proven.
 
-    `name` is claimed by the other side, `petname` ours. `last_seen` in ms since the epoch. `items` counts
-    the author's items held here; bytes are those of this daemon's run. `problem` says why the last try
-    failed; `fetching` how far it is with what is lacking here and held there. `way` is `direct` or `relayed`
-    while it is connected; `through` names the friend who relays. `items`, `circles`, `former_circles` and
-    `met_in` are as in `Person`.
+    `name` is the name that the peer claims, and `petname` the user's name for its author. `last_seen` is in
+    ms since the epoch. `items` counts the author's items on this computer. `bytes_in` and `bytes_out` count
+    since the daemon started. `problem` says why the last try to connect failed. `fetching` is the progress in
+    fetching what the peer has and this computer is missing. While it is connected, `way` is `direct` or
+    `relayed`, and `through` names the friend who relays. `items`, `circles`, `former_circles` and `met_in`
+    are as in `Person`.
     """
 
     device: str
@@ -101,7 +109,10 @@ class Peer:
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """`hint` says what to try when nobody is there."""
+    """The known devices, and this computer's own state on the network.
+
+    `hint` says what to try if there are no peers.
+    """
 
     peers: tuple[Peer, ...]
     listen: tuple[str, ...]
@@ -112,12 +123,15 @@ class Peers:
     """The setting `hidden` is on, which turns the announcement off."""
     unreached: tuple[UnreachedPeer, ...] = ()
     alerts: tuple[Alert, ...] = ()
-    """This computer's own troubles with the network."""
+    """This computer's own network problems."""
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectRequest:
-    """`address` is HOST[:PORT]; `id` a device (hexadecimal) or a person (did:key) that must answer there."""
+    """A request to dial `address`, written as HOST[:PORT].
+
+    `id` is a device (hexadecimal) or a person (did:key) that must answer there.
+    """
 
     address: str
     id: str | None = None
@@ -125,16 +139,20 @@ class ConnectRequest:
 
 @dataclass(frozen=True, slots=True)
 class Person:
-    """`id` is the did:key, `name` what the person claims to be called, `petname` the user's own choice.
+    """A known person. `id` is their did:key, `name` the name that they claim, and `petname` the user's.
 
-    `distance` is 0 self, 1 trusted, 2 and 3 vouched for, None beyond the horizon. `vouched` says that we
-    vouch; `vouched_by` lists the did:keys of trusted people who do. `doubted`: a text was fetched whose
-    sketch was not of that text, so that what is theirs is found by titles and tags alone. `vouch_withdrawn`,
-    in the answer to an act alone: we vouched until then, and it ended that too. `granted`: they let the user
-    read what they publish to trusted people, at one time at least.
+    `distance` is 0 for the user, 1 for trusted people, 2 and 3 for people who are vouched for, and null
+    beyond the horizon. `vouched` says that the user vouches for them, and `vouched_by` lists the did:keys of
+    trusted people who do. `vouch_withdrawn` is set only in the reply to an action that also ended the user's
+    vouch.
+
+    `doubted` says that one of their texts did not match its sketch, so searches find their items by titles
+    and tags alone. `granted` says that they have at some time let the user read what they publish to trusted
+    people. `items` counts the items that they began, without attachments.
+
     `circles` names the circles that they share with the user, and `member_name` is their name there.
-    `former_circles` names the user's circles that they are no longer in. `items` counts those that they
-    began, without attachments. `met_in` names the circles that the user shared with them, and is out of.
+    `former_circles` names the user's circles that they are no longer in. `met_in` names the circles that the
+    user shared with them, and is no longer in.
     """
 
     id: str
@@ -165,8 +183,11 @@ class People:
 
 @dataclass(frozen=True, slots=True)
 class Readable:
-    """The user's own items for trusted people: how many of each kind, the time of the oldest in ms since the
-    epoch, and the newest titles."""
+    """A summary of the user's own items that trusted people can read.
+
+    `kinds` counts them by kind. `since` is the time of the oldest, in ms since the epoch. `newest` has the
+    titles of the newest.
+    """
 
     items: int
     kinds: Mapping[str, int]
@@ -177,7 +198,7 @@ class Readable:
 
     @property
     def losses(self) -> str:
-        """The cost of making them all private, in sentences."""
+        """Sentences that tell the user what is lost if all these items are made private."""
         deletion_warning = (
             f"They are then deleted for {', '.join(self.friends)}."
             if self.friends
@@ -188,11 +209,15 @@ class Readable:
 
 @dataclass(frozen=True, slots=True)
 class TrustRequest:
+    """A request to trust a person. `petname` is the user's name for them."""
+
     petname: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class VouchRequest:
+    """A request to say publicly that a person is real, or with `withdraw` to take that back."""
+
     withdraw: bool = False
 
 

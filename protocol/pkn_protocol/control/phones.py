@@ -1,4 +1,4 @@
-"""Browsers of phones that are paired with this machine."""
+"""Shapes of `/v1/phones`: the browsers of phones that are paired with this computer."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Pairing:
-    """An address that pairs one browser, until `expires` (ms since the epoch).
+    """A web address that pairs one browser with this computer, until `expires` (ms since the epoch).
 
-    `other_urls` have the same code, at the machine's other addresses. `fingerprint` is the SHA-256 of the
+    `other_urls` have the same code, at the computer's other addresses. `fingerprint` is the SHA-256 of the
     certificate. `proxy_to` is where a reverse proxy has to send requests, if an outer address is set.
     """
 
@@ -25,7 +25,7 @@ class Pairing:
 class Phone:
     """A paired browser. Times are in ms since the epoch, and `last_seen` is exact to an hour.
 
-    It was paired at `address`. `reachable` is false while the page is not served there.
+    It was paired at `address`. `reachable` is false while the web interface is not served there.
     """
 
     number: int

@@ -1,4 +1,4 @@
-"""Shapes of `/v1/query`."""
+"""Shapes of a search and its results, for `/v1/query`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ MAX_TIMEOUT_MS = 60_000
 
 
 class Scope(StrEnum):
-    """Who is asked beside our own disk."""
+    """The peers that a query asks after searching this computer.
+
+    `local` asks none, `horizon` asks people within the horizon and colleagues, and `everyone` asks strangers
+    too.
+    """
 
     LOCAL = "local"
     HORIZON = "horizon"
@@ -31,11 +35,11 @@ class Scope(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class QueryRequest:
-    """`query` as typed: words, "a phrase", -without; `since` in ms since the epoch. `each`: copies and
-    cuttings of one text are results of their own. `circle`: only items for this audience. `as_typed`: no word
-    is corrected, and no phrase given up.
+    """A search. `query` is as the user typed it: words, "a phrase", -without.
 
-    `words_only`: meaning does not count, so the query waits for no model.
+    `since` is in ms since the epoch. With `each`, copies and cuttings of one text are separate results.
+    `circle` selects the items for this audience. With `as_typed`, no word is corrected and no phrase is given
+    up. With `words_only`, meaning does not count, so the query waits for no model.
     """
 
     query: str
@@ -66,14 +70,14 @@ class QueryRequest:
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A matched word in `passage`, in code points: `start` inclusive, `end` exclusive."""
+    """The position of a matched word in `passage`, in code points: `start` inclusive, `end` exclusive."""
 
     start: int
     end: int
 
 
 MAX_VARIANTS = 50
-"""A text that was copied a thousand times makes no answer of megabytes."""
+"""The most variants of one hit, so that a text with a thousand copies gives no reply of megabytes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +89,7 @@ class Variant(ItemSummary):
 
 
 MAX_FOUND_COMMENTS = 3
-"""Comments that are shown with a hit."""
+"""The most comments that are shown with a hit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,15 +102,19 @@ class FoundComment(Comment):
 
 @dataclass(frozen=True, slots=True)
 class Hit(ItemSummary):
-    """`explain` holds the factors of the score by name, when asked for; their product is the score.
-    `confirmed`: the phrases that were asked for are in its text, title or excerpt, as was seen here or as
-    somebody says who holds it; otherwise only their words are known to be in it. `variants` are other matches
-    that are the same text, best first, MAX_VARIANTS at most. `remarks` are comments on it that match, by the
-    user and people within the horizon, best first, MAX_FOUND_COMMENTS at most.
+    """One search result: an item with its score and its matching passage.
 
-    `by_meaning`: it has no word of the query. `text_parts` comes with `explain` where meaning counts: `words`
-    and `meaning`, whose sum is the factor `text`. `section` is the heading above the passage. `fragment`,
-    behind a `#`, opens the page at the passage in the web interface.
+    `explain` has the factors of the score by name, if the request asks for them. Their product is the score.
+    If meaning counts, `text_parts` then has `words` and `meaning`, whose sum is the factor `text`.
+    `by_meaning` says that the item has no word of the query.
+
+    `confirmed` says that the query's phrases are in its text, title or excerpt, as this computer saw or a
+    peer with the item says. Otherwise only their words are known to be in it. `variants` are other matches
+    with the same text, best first, at most `MAX_VARIANTS`. `remarks` are its matching comments by the user
+    and people within the horizon, best first, at most `MAX_FOUND_COMMENTS`.
+
+    `section` is the heading above the passage. `fragment`, after a `#`, opens the page at the passage in the
+    web interface.
     """
 
     score: float
@@ -130,8 +138,11 @@ class Hit(ItemSummary):
 
 @dataclass(frozen=True, slots=True)
 class Suggestion:
-    """A `word` that nothing here has, in its normal form; what may have been meant `instead`, as it was
-    written in one of so many `documents`."""
+    """A spelling suggestion for a `word` of a query that no item on this computer has.
+
+    `word` is normalised. `instead` is the word that may have been meant, as one item spells it. `documents`
+    counts the items that have it.
+    """
 
     word: str
     instead: str
@@ -140,15 +151,18 @@ class Suggestion:
 
 @dataclass(frozen=True, slots=True)
 class QueryResult:
-    """`complete`: all who were asked answered, and none reported a silent peer of theirs. `hint` says why
-    nothing was found, or less than was meant, where the question itself is the reason; `did_you_mean`, in the
-    final result alone, what may have been meant by words that nothing has. `corrected`: those that were
-    looked for instead. `unquoted`: nothing has the phrases, and this query without them finds something; any
-    `hits` are its. `arriving`: items are still being fetched or read, so a result without hits is not
-    complete.
+    """The hits of a query so far, with a report on the peers that were asked.
 
-    `meaning_problem` says why the chosen model was not used. `meaning_may_help`: none is chosen, and the
-    result is poor.
+    `complete` says that all asked peers answered, and that none reported a silent peer of its own. `arriving`
+    says that items are still being fetched or read, so a result without hits is not complete.
+
+    `hint` says why nothing or too little was found, if the query itself is the reason. `did_you_mean`, only
+    in the final result, has suggestions for words that no item has. `corrected` has the suggestions that were
+    searched for instead. `unquoted` is the query without its phrases, if no item has them and that query
+    finds something. Any `hits` are then those of that query.
+
+    `meaning_problem` says why the chosen model was not used. `meaning_may_help` says that no model is chosen,
+    and the result is poor.
     """
 
     query: str
@@ -178,26 +192,28 @@ class QueryResult:
     excluded: tuple[str, ...] = ()
     """The words and phrases that the query excludes. `hint` names them too."""
     asked: tuple[str, ...] = ()
-    """The names of the people who got the words, in the final result."""
+    """The names of the people who got the query's words, in the final result."""
     forwarders: tuple[str, ...] = ()
-    """The names of those who passed the words on."""
+    """The names of the people who forwarded the query."""
     colleagues: int = 0
-    """The people whom only a team lets this query ask."""
+    """The number of people whom this query may ask only because they share a team with the user."""
     colleagues_asked: int = 0
     colleagues_missed: int = 0
-    """Those who were not asked, and may know further people."""
+    """The number of these colleagues who were not asked, and may know further people."""
     offered_teams: tuple[str, ...] = ()
     """The teams that get no queries, because the user has not decided on that yet."""
     teams_off: tuple[str, ...] = ()
-    """The teams that the user has switched off."""
+    """The teams for which the user has switched queries off."""
     askable: tuple[str, ...] = ()
-    """In a final result, the audiences in which a question would have readers: `trusted`, teams, and
-    people with whom the user is connected."""
+    """In a final result, the audiences in which a question would have readers.
+
+    These are `trusted`, teams, and people with whom the user is connected.
+    """
     ordering: bool = False
-    """All hits are here, in their order by words. The next result orders the far ones by meaning."""
+    """All hits have arrived, ranked by words. The next result ranks the remote ones by meaning."""
 
     def reach(self) -> list[str]:
-        """Say who was asked, in clauses."""
+        """Return clauses that tell the user who got the query."""
         clauses = [
             f"the search went to {_join_names(self.asked)}"
             if self.asked
@@ -217,7 +233,7 @@ class QueryResult:
         return clauses
 
     def gaps(self) -> list[str]:
-        """Say whose answers are missing, in a clause for each reason."""
+        """Return clauses that tell the user whose answers are missing, one for each reason."""
         clauses = (
             (self.silent, "{} did not answer"),
             (self.silent_behind, "a contact of {} did not answer"),
@@ -229,6 +245,7 @@ class QueryResult:
 
 
 def _join_names(names: tuple[str, ...]) -> str:
+    """Join names as in "Anna, Bea and Carla". Of more than four, name three and count the rest."""
     *first, last = names if len(names) <= 4 else (*names[:3], f"{len(names) - 3} others")
     return f"{', '.join(first)} and {last}" if first else last
 

@@ -1,4 +1,4 @@
-"""Shapes of the list of questions, and of the acts that end a conversation or keep its note."""
+"""Shapes of the list of questions, and of the requests that close a question or keep an answer's note."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ SEND_NOTE, PASS_ON, ANSWER, READ, WAIT = "send-note", "pass-on", "answer", "read
 
 @dataclass(frozen=True, slots=True)
 class QuestionFilter:
+    """The parameters for listing questions."""
+
     all: bool = False
-    """Also the questions that are solved, closed or skipped, and other people's after 30 quiet days."""
+    """Include solved, closed and skipped questions, and other people's that were quiet for 30 days."""
     audience: str | None = None
     limit: int = between(1, 1_000, 100)
     hints: bool = True
@@ -24,10 +26,11 @@ class QuestionFilter:
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """One conversation. `item` is the question, or the referral for a person to whom it was passed on.
+    """A question in the list of questions, with the state of its conversation.
 
-    `state` is open, answered, solved or closed, and `group` is help, yours or others. `act` is the next
-    step: send-note, pass-on, answer, read or wait; it is empty if the question no longer waits.
+    `item` is the question, or its referral if it was passed on to the user. `state` is open, answered, solved
+    or closed, and `group` is help, yours or others. `act` is the user's next step: send-note, pass-on,
+    answer, read or wait. It is empty if the question no longer waits.
     """
 
     item: str
@@ -50,12 +53,13 @@ class Question:
 
     @property
     def asker_in_words(self) -> str:
+        """The asker's name, with the go-between's if there is one: "Anna, through Carla"."""
         return f"{self.asker}, through {self.carrier}" if self.carrier else self.asker
 
 
 @dataclass(frozen=True, slots=True)
 class Questions:
-    """By group, and the last active first. `more` counts the questions beyond the limit."""
+    """Questions by group, the most recently active first. `more` counts those beyond the limit."""
 
     questions: tuple[Question, ...]
     more: int = 0
@@ -63,7 +67,10 @@ class Questions:
 
 @dataclass(frozen=True, slots=True)
 class KeepRequest:
-    """`text` and `onward` are those of the mark `solved`, which is written unless the answer has it."""
+    """A request to mark an answer as the solution, and to keep its note for the question's readers.
+
+    `text` and `onward` are those of the mark `solved`, which is written unless the answer has it already.
+    """
 
     text: str = ""
     onward: bool = False

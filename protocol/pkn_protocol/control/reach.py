@@ -1,4 +1,4 @@
-"""Shape of `reach` in `/v1/status` and `/v1/peers`."""
+"""The shape of `reach` in `/v1/status` and `/v1/peers`: this computer's reachability from the internet."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Reachability:
-    """Whether people beyond the local network can reach this machine.
+    """A report on whether people beyond the local network can reach this computer.
 
     `state` is `open` (at `address`), `introduced` (through the friends named in `introducers`), `closed` or
-    `off`; later versions may add others. `summary` says it in words, and `advice` says what would help.
-    `port_waits`: the router will be asked for a port once others are expected.
-    `pipes` and `relayed_bytes` count what this machine passes on for friends now and today.
+    `off`. Later releases may add others. `summary` describes the state, and `advice` says what would help.
+    `port_waits` says that the router will be asked for a port once other people are expected. `pipes` counts
+    the connections that this computer relays for friends now, and `relayed_bytes` the bytes that it has
+    relayed today.
     """
 
     state: str

@@ -1,4 +1,4 @@
-"""Shapes for giving an item, or a circle's folder, other readers."""
+"""Shapes for changing the audience of an item, or of a circle's folder."""
 
 from __future__ import annotations
 
@@ -14,9 +14,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ReadersRequest:
-    """A new item for `audience` takes the place of the item. With `keep` it is a copy, and the item stays.
-    `kind` and `folder` are those of the new item. More readers, and deleting old versions or comments, need
-    `confirmed`."""
+    """A request to change an item's audience. A new item for `audience` replaces the item.
+
+    With `keep` the new item is a copy, and the old one stays. `kind` and `folder` are those of the new item.
+    `confirmed` is needed for more readers, and for deleting old versions or comments.
+    """
 
     audience: str
     kind: Kind | None = None
@@ -27,14 +29,18 @@ class ReadersRequest:
     others: bool = False
     """An admin who moves other people's work into another circle agrees to erase it in the old one."""
     circle: str | None = None
-    """With it, the reference is the path of a folder in this circle."""
+    """If it is set, the reference in the route is the path of a folder in this circle."""
     signatures: bool = False
     """Signatures and comments go into a section, even if some of its members could not read them before."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReadersChanged:
-    """`plan` says in sentences what happens. `published` is null after a dry run, and for a folder."""
+    """The result of changing an audience, or of a dry run.
+
+    `plan` says in sentences what happens. `published` is the new item. It is null after a dry run, and for a
+    folder.
+    """
 
     plan: tuple[str, ...]
     published: Published | None = None
@@ -45,13 +51,13 @@ class ReadersChanged:
     left: tuple[UnmovedItem, ...] = ()
     """The items of a folder that stay where they were."""
     losses: Losses | None = None
-    """The losses in the old place."""
+    """The things that are deleted in the old audience."""
     new_readers: tuple[str, ...] = ()
     """Names of the members who could not read the signatures and comments, and need `signatures`."""
     pages: int | None = None
     """The number of a folder's items that the plan moves, copies or updates."""
     updates: int = 0
-    """The number of those that update an earlier copy."""
+    """The number of these items that update an earlier copy."""
 
 
 CHANGE_READERS = Route(

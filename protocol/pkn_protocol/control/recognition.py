@@ -1,4 +1,4 @@
-"""Shapes of the recognition of words in recordings and scans."""
+"""Shapes of text recognition: the transcription of recordings, and OCR of scans."""
 
 from __future__ import annotations
 
@@ -11,11 +11,12 @@ READ, NO_WORDS, UNREADABLE = "read", "no-words", "unreadable"
 MODEL_BYTES = {"tiny": 153_544_121, "base": 292_886_385, "small": 969_477_513}
 """Size of the download of each model that the setting `speech_model` can name."""
 READERS = "everybody who can read a file also gets its words, and can search them"
+"""The privacy notice on who gets a file's recognised words."""
 
 
 @dataclass(frozen=True, slots=True)
 class Obstacle:
-    """A reason why some files wait. `command` installs what is missing."""
+    """A reason why some files wait for recognition. `command` installs what is missing."""
 
     problem: str
     command: str | None = None
@@ -23,6 +24,8 @@ class Obstacle:
 
 @dataclass(frozen=True, slots=True)
 class UnrecognisedFile:
+    """A file in which some or all words could not be recognised, and the reason."""
+
     item: str
     title: str
     problem: str
@@ -30,11 +33,15 @@ class UnrecognisedFile:
 
 @dataclass(frozen=True, slots=True)
 class RecognitionState:
-    """`setting` is `recognise`. `done` of `total` files are through, and `absent` wait for their content.
+    """The progress of recognising words in recordings and scans. `setting` is the value of `recognise`.
 
-    `title` names the file in progress, of which `percent` is done if its length is known. `downloaded` counts
-    the model's bytes during a download. `failed` has the latest of `failures` files that lack some words.
-    Of those done, `empty` have no words. `offered` were read with another language, model or release.
+    `done` of `total` files are finished, and `absent` files wait for their content. `title` names the file in
+    progress, of which `percent` is done if its length is known. `downloaded` counts the model's bytes during
+    a download.
+
+    `failures` counts the files that lack some words, and `failed` has the latest of them. `empty` counts the
+    finished files that have no words. `offered` counts the files that could be recognised again, since they
+    were read with another language, model or release.
     """
 
     setting: str
@@ -53,7 +60,10 @@ class RecognitionState:
 
 @dataclass(frozen=True, slots=True)
 class RecognitionOutcome:
-    """`result` is "read", "no-words" or "unreadable", wholly or in part. The last two have a `reason`."""
+    """The outcome of recognising the words of one file.
+
+    `result` is "read", "no-words" or "unreadable", wholly or in part. The last two have a `reason`.
+    """
 
     result: str
     reason: str = ""
@@ -61,9 +71,10 @@ class RecognitionOutcome:
 
 @dataclass(frozen=True, slots=True)
 class AgainRequest:
-    """Recognise an `item` again, or `all` files, or else the offered ones. `decline` only ends the offer.
+    """A request to recognise words again: in an `item`, in `all` files, or else in the offered files.
 
-    With the `warning_id` of an answer, `confirmed` does not cover erasures that came after that warning.
+    `decline` only ends the offer. With the `warning_id` of an earlier reply, `confirmed` does not cover
+    erasures that came after that warning.
     """
 
     item: str | None = None
@@ -75,7 +86,10 @@ class AgainRequest:
 
 @dataclass(frozen=True, slots=True)
 class AgainQueued:
-    """`files` are queued. `warning` names further ones that need the same request with `confirmed`."""
+    """The reply to `AgainRequest`. `files` counts the files that are queued for recognition.
+
+    `warning` names further files that need the same request with `confirmed`.
+    """
 
     files: int
     notes: tuple[str, ...] = ()
@@ -85,7 +99,10 @@ class AgainQueued:
 
 @dataclass(frozen=True, slots=True)
 class CorrectRequest:
-    """Replace the words `wrong` by `right`, in capital and small letters. An empty `right` takes them out."""
+    """A request to replace the recognised words `wrong` by `right`, ignoring case.
+
+    An empty `right` removes them.
+    """
 
     wrong: str
     right: str = ""
@@ -93,6 +110,8 @@ class CorrectRequest:
 
 @dataclass(frozen=True, slots=True)
 class Corrected:
+    """The result of correcting recognised words. `places` counts the occurrences that were replaced."""
+
     item: str
     places: int
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 import re
 
 VERSION_MARK = "@"
-"""Between an item and the number of one of its versions."""
+"""The separator between an item's reference and the number of one of its versions."""
 FIRST_VERSION = f"{VERSION_MARK}1"
-"""Its first version. Without it the id of the first version, which is the item's, means the newest."""
+"""The suffix that names an item's first version. The id alone is the item's, and means the newest."""
 PAGE_PORT = 7868
-"""The usual port of the page. Links for colleagues have it, whichever port the writer's page has."""
+"""The web interface's usual port. Links for colleagues have it, whichever port the writer uses."""
 ITEM_LINK = re.compile(
     r"http://(?:127\.0\.0\.1|localhost):[0-9]{1,5}/items/(bafyrei[a-z2-7]{52})((?:@|%40)[0-9]{1,6})?"
     r"(?![\w/])(#[\w%-]*)?"
 )
-"""The address of an item in anybody's page: id, version and fragment."""
+"""The address of an item in anybody's web interface. Its groups are id, version and fragment."""
 _VERSIONED = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
 
 
@@ -24,7 +24,7 @@ def item_link(item: str) -> str:
 
 
 def without_address(typed: str) -> str:
-    """Return the reference in an item's address; any other text as it is."""
+    """Extract the reference from an item's web address. Return any other text unchanged."""
     link = ITEM_LINK.fullmatch(typed.strip().strip("<>"))
     return typed if link is None else link[1] + (link[2] or "").replace("%40", VERSION_MARK)
 

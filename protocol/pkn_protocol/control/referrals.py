@@ -1,4 +1,4 @@
-"""Shapes of a question's conversation, and of its way through a friend."""
+"""Shapes of a question's conversation, and of passing the question on through a friend."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ _READERS_TEMPLATES = {
 
 @dataclass(frozen=True, slots=True)
 class MatchingNote:
+    """A note that may answer a question."""
+
     id: str
     title: str
     author: str
@@ -21,11 +23,13 @@ class MatchingNote:
 
 @dataclass(frozen=True, slots=True)
 class Passing:
-    """`allowed`: the question's readers may pass it on. `may_know` are friends and colleagues who wrote
-    on its subject. `passed_to` have got it from the user.
+    """The facts on passing a question on: whether it is allowed, to whom, and who gets the answers.
 
-    A question that was passed on has the name of its `asker`, as its author says. `readers` get the answers
-    that go back: `asker`, `trusted`, `circle` or `public`.
+    `allowed` says that the question's readers may pass it on. `may_know` are friends and colleagues who wrote
+    on its subject. `passed_to` are the people to whom the user has passed it on.
+
+    A question that was passed on has the name of its `asker`, as its author says. `readers` says who gets the
+    answers that go back: `asker`, `trusted`, `circle` or `public`.
     """
 
     allowed: bool = False
@@ -34,7 +38,7 @@ class Passing:
     asker: str | None = None
     readers: str | None = None
     because: tuple[MatchingNote, ...] = ()
-    """The best note of each person who may know."""
+    """The best matching note of each person in `may_know`."""
     notes: tuple[MatchingNote, ...] = ()
     """The user's own notes that may answer it, private ones too."""
     takes_notes: bool = False
@@ -49,20 +53,26 @@ class Passing:
 
     @property
     def recipients(self) -> tuple[str, ...]:
+        """The names of the people and teams to whom the user has passed the question on."""
         return (*(person.author_name for person in self.passed_to), *self.passed_to_teams)
 
     @property
     def reach_in_words(self) -> str:
+        """A phrase that says to whom the question may be passed on."""
         return "a friend, colleague or team" if self.to_teams else "a friend or colleague"
 
     @property
     def readers_in_words(self) -> str:
+        """A phrase that says who gets the answers that go back."""
         return _READERS_TEMPLATES.get(self.readers or "", "{0} and the public").format(self.asker)
 
 
 @dataclass(frozen=True, slots=True)
 class PassedOn:
-    """A go-between's word that she passed the user's question on. `ended`: nothing crosses any more."""
+    """A notice that a go-between, the `carrier`, has passed the user's question on.
+
+    `ended` says that they no longer relay anything.
+    """
 
     carrier: str
     carrier_name: str
@@ -71,12 +81,16 @@ class PassedOn:
 
     @property
     def words(self) -> str:
+        """The notice as a clause, such as "Carla passed it on"."""
         return f"{self.carrier_name} {'no longer passes' if self.ended else 'passed'} it on"
 
 
 @dataclass(frozen=True, slots=True)
 class Conversation:
-    """`state` is open, answered, solved or closed. A referral has the state of its question."""
+    """The state of a question and its answers.
+
+    `state` is open, answered, solved or closed. A referral (a passed-on copy) has the state of its question.
+    """
 
     state: str
     own: bool = False
@@ -86,8 +100,9 @@ class Conversation:
     solved_by: str | None = None
     """That answer's writer, such as "Bea, through Carla"."""
     edited_solution: str | None = None
-    """The answer whose edit has ended the asker's mark."""
+    """The answer that was marked as the solution, until an edit of it ended that mark."""
     progress: tuple[PassedOn, ...] = ()
+    """The notices of go-betweens who have passed the question on."""
     referrals: tuple[str, ...] = ()
     """The items by which the user passes it on."""
     skipped: bool = False
@@ -96,12 +111,13 @@ class Conversation:
 
     @property
     def waits(self) -> bool:
+        """Whether the question is neither solved nor closed."""
         return self.state not in ("solved", "closed")
 
 
 @dataclass(frozen=True, slots=True)
 class NoteOrigin:
-    """The source of a note that came with an answer. Its `carrier` says that the `writer` wrote it.
+    """The source of a note that came with an answer. The go-between `carrier` says that `writer` wrote it.
 
     `comment` is that answer, on the item `question`. Both are null if the user does not have it.
     """
@@ -111,6 +127,6 @@ class NoteOrigin:
     question: str | None = None
     comment: str | None = None
     kept: bool = False
-    """The asker has kept it for the readers of her question."""
+    """The asker has kept it for the readers of their question."""
     reply_name: str | None = None
     """The person whom the user's reply to that answer can reach."""

@@ -9,32 +9,40 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class CommentRequest:
-    """`reply_to` is a reference to the comment that this one answers. `answer`: refuse items that are no
-    questions."""
+    """A request to comment on an item, or to answer a question.
+
+    `reply_to` is a reference to the comment that this one answers. With `answer`, the request is refused
+    unless the item is a question.
+    """
 
     text: str
     reply_to: str | None = None
     answer: bool = False
     mark: str | None = None
-    """As in `Verdict`; `text` may then be empty. A solved question's answer is `reply_to`.
-    `resolved` and `reopened` are for the thread of a comment."""
+    """A mark as in `Verdict`. `text` may then be empty. For `solved`, `reply_to` is the solution.
+
+    `resolved` and `reopened` apply to the thread of a comment.
+    """
     base: tuple[str, ...] = ()
     """The versions that were read, from the item's `shown`. By default the mark is on the present text.
     If the item has got other readers since, the daemon refuses the comment."""
     quote: str | None = None
-    """Words of the text that the comment is about. They must occur once, unless the next keys choose."""
+    """The passage that the comment is about.
+
+    It must occur once, unless `before`, `after` or `occurrence` choose among several.
+    """
     before: str = ""
     after: str = ""
     """The text on each side of the quote."""
     occurrence: int | None = None
-    """Counted from 1."""
+    """The occurrence of the quote that is meant, counted from 1."""
     onward: bool = False
-    """This answer to a passed-on question, or reply to one, goes to the other side, with the user's name."""
+    """Relay this answer to a passed-on question, or reply to one, to the other side with the user's name."""
 
 
 @dataclass(frozen=True, slots=True)
 class RatingRequest:
-    """`value` is 1 to 5."""
+    """A request to rate an item, with a `value` from 1 to 5."""
 
     value: int
     shown: tuple[str, ...] = ()
@@ -43,7 +51,10 @@ class RatingRequest:
 
 @dataclass(frozen=True, slots=True)
 class TagRequest:
-    """Changes of the user's own tags on an item: `remove` and `clear` (all of them) come before `add`."""
+    """A request to change the user's own tags on an item.
+
+    `remove` and `clear`, which removes all of them, are applied before `add`.
+    """
 
     add: tuple[str, ...] = ()
     remove: tuple[str, ...] = ()
@@ -54,7 +65,7 @@ class TagRequest:
 
 @dataclass(frozen=True, slots=True)
 class ShareRequest:
-    """`audience` is trusted, public, a team or a person.
+    """A request to share an item with an `audience`: trusted, public, a team or a person.
 
     `onward` passes a question on to a person or team, whose answers come back. A sealed question implies it.
     """
@@ -66,12 +77,12 @@ class ShareRequest:
 
 @dataclass(frozen=True, slots=True)
 class Remark:
-    """The record that was written: `kind` is comment, rating, tagging, share, or retraction where something
-    was taken back. A shared entry of a feed gives a bookmark, and a passed-on question a question.
-    `item` is the item's id and `title` its title.
+    """The record that was written for a remark on an item.
 
-    `readers` is how many people can read it, null for public. `unchanged`: nothing was written, since the
-    item has this rating or these tags already.
+    `kind` is comment, rating, tagging or share, or retraction if something was taken back. Sharing an entry
+    of a feed writes a bookmark, and passing a question on writes a question. `item` is the item's id, and
+    `title` its title. `readers` is the number of people who can read the remark, or null for public.
+    `unchanged` says that nothing was written, since the item has this rating or these tags already.
     """
 
     id: str

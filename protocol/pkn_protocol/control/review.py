@@ -1,4 +1,4 @@
-"""Shapes of `/v1/review`: sharing that waits for the user after an earlier state came back."""
+"""Shapes of `/v1/review`: sharing that is paused after a restore or repair, until the user checks it."""
 
 from __future__ import annotations
 
@@ -9,9 +9,12 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ReviewEntry:
-    """One thing to check. `kind` is `person`, `circle`, `device`, `folder`, `feed`, `invitation`, `join`,
-    `remarks` or `setting`; more may come. `ref` names it in the routes of its kind. `files` are those of a
-    folder that would be published."""
+    """One thing that the user should check before sharing resumes.
+
+    `kind` is `person`, `circle`, `device`, `folder`, `feed`, `invitation`, `join`, `remarks` or `setting`.
+    Later releases may add others. `ref` names the thing in the routes of its kind. `files` are the files of a
+    folder that would be published.
+    """
 
     kind: str
     ref: str
@@ -21,7 +24,10 @@ class ReviewEntry:
 
 @dataclass(frozen=True, slots=True)
 class Review:
-    """`waiting`: sharing is paused, and `cause` says why in words. `digest` stands for the entries."""
+    """The things to check before sharing resumes after a restore or repair.
+
+    `waiting` says that sharing is paused, and `cause` says why. `digest` identifies this list of entries.
+    """
 
     waiting: bool
     cause: str = ""
@@ -31,7 +37,10 @@ class Review:
 
 @dataclass(frozen=True, slots=True)
 class ResumeRequest:
-    """With the `digest` of a review, the request is refused if the entries have changed since."""
+    """A request to resume sharing.
+
+    With the `digest` of a review, it is refused if the entries have changed since.
+    """
 
     digest: str | None = None
 

@@ -18,18 +18,21 @@ Event = TypeVar("Event")
 _Default = TypeVar("_Default")
 
 NOTHING = type(None)
-"""Request of a route that takes none."""
+"""The request type of a route that takes no request."""
 
 
 class Route(Generic[Request, Result]):
-    """Route that answers a `request` with one `reply`. `line` is its method and its path.
+    """A route of the control API that answers a `request` with one `reply`.
 
-    A request is the JSON body, or the parameters of the URL for a GET and if its shape is `parameters`.
-    `large`: the body may carry a text or thousands of paths. `slow`: the reply may take many minutes.
-    `switch`: a parameter whose value 1 chooses this route over another one with the same line.
-    `strict`: it refuses unknown parameters, as routes with parameters and GETs of a fixed path usually do.
-    The others ignore them, since released programs may send some. So does a `lenient` one, which got its
-    parameters after a release.
+    `line` is its method and its path, and `about` its summary in the manual. The request is the JSON body.
+    For a GET, or if its shape is `parameters`, it is the URL's parameters instead.
+
+    With `large` the body may carry a text or thousands of paths. With `slow` the reply may take many minutes.
+    `switch` names a parameter whose value 1 chooses this route over another one with the same line.
+
+    A `strict` route refuses unknown parameters, as routes with parameters and GETs of a fixed path usually
+    do. The others ignore them, since released programs may send some. So does a `lenient` route, which got
+    its parameters after a release.
     """
 
     def __init__(
@@ -60,7 +63,7 @@ class Route(Generic[Request, Result]):
         self.given_parameters: object = None
 
     def of(self, *references: str | int, parameters: object = None) -> Self:
-        """Fill in the references of the path, and the `parameters` of a route that also has a body."""
+        """Return a copy with the path's references filled in, and with `parameters` if it also has a body."""
         filled = copy(self)
         filled.references, filled.given_parameters = tuple(map(str, references)), parameters
         return filled
@@ -70,7 +73,10 @@ class Route(Generic[Request, Result]):
 
 
 class Stream(Route[Request, Result], Generic[Request, Result, Event]):
-    """Route that answers with lines. `events` has the shape of each; without any, lines are bare replies."""
+    """A route that answers with a stream of JSON lines.
+
+    `events` has the shape of each kind of line. If it is empty, each line is a bare reply.
+    """
 
     def __init__(
         self,
@@ -86,16 +92,16 @@ class Stream(Route[Request, Result], Generic[Request, Result, Event]):
         self.last = next(
             (event for event in (StreamEvent.SUMMARY, StreamEvent.FINAL) if event in events), None
         )
-        """The event that ends it; None if it may go on for ever."""
+        """The event that ends the stream, or None if the stream may go on for ever."""
 
 
 def between(least: int, most: int, default: _Default) -> _Default:
-    """Declare a number of a request that the daemon refuses outside these bounds."""
+    """Declare a numeric field of a request. The daemon refuses values outside `least` and `most`."""
     return field(default=default, metadata={"minimum": least, "maximum": most})
 
 
 def parameter_name(one: Field[Any]) -> str:
-    """Name a field in a URL. A list is a repeated parameter in the singular: `tag=a&tag=b`."""
+    """Return a field's name in a URL. A list is a repeated parameter in the singular: `tag=a&tag=b`."""
     return one.name.removesuffix("s") if one.default == () else one.name
 
 

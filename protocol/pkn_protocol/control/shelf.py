@@ -21,14 +21,17 @@ class Shelved:
 
 @dataclass(frozen=True, slots=True)
 class ShelvedItems:
-    """Items in the trash are left out."""
+    """A list of pinned pages, templates or favourites. Items in the trash are left out."""
 
     items: tuple[Shelved, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Marks:
-    """The lists that an item is on. `pins_in` names its circle, if the user may pin there."""
+    """Whether an item is a favourite, pinned or a template.
+
+    `pins_in` names the item's circle, if the user may pin there.
+    """
 
     item: str
     favourite: bool
@@ -39,7 +42,10 @@ class Marks:
 
 @dataclass(frozen=True, slots=True)
 class FromTemplateRequest:
-    """`circle` is the template's, or one of its sections. The usual `title` ends in today's date."""
+    """A request to publish a new page from a template.
+
+    `circle` is the template's circle, or one of its sections. The default `title` ends in today's date.
+    """
 
     title: str | None = None
     circle: str | None = None

@@ -12,6 +12,7 @@ from pkn_protocol.values import dataclass
 
 PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
+"""States of a `Signer`. A member is shut out if they cannot open the request or the text."""
 SIGNATURES_TYPE = "application/vnd.pkn.signatures"
 """Media type of a file of signatures."""
 CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
@@ -30,16 +31,17 @@ CHECK_PROVES = (
 
 
 def tally(signatures: int, approvals: int) -> str:
-    """Count the signatures of readers apart from the approvals, as in "2 signatures and 1 approval"."""
+    """Return a phrase that counts signatures and approvals, such as "2 signatures and 1 approval"."""
     parts = [count(signatures, "signature")] if signatures or not approvals else []
     return " and ".join(parts + [count(approvals, "approval")] * bool(approvals))
 
 
 @dataclass(frozen=True, slots=True)
 class SignedText:
-    """The `versions` that were read as one text. `numbers` is empty if this machine lacks one of them.
+    """The text that a sign-off is about: one version, or several that were read as one merged text.
 
-    `is_current`: it is the text of the reply, or else the item's present one.
+    `numbers` are the version numbers, and empty if one of the `versions` is missing on this machine.
+    `is_current` is true if this is the text in the reply, or else the item's present text.
     """
 
     versions: tuple[str, ...]
@@ -48,6 +50,7 @@ class SignedText:
 
     @property
     def words(self) -> str:
+        """The versions as a phrase for users, such as "version 3"."""
         if len(self.numbers) > 1:
             return f"versions {' and '.join(map(str, self.numbers))}"
         return f"version {self.numbers[0]}" if self.numbers else "a version that is not on this computer"
@@ -55,7 +58,10 @@ class SignedText:
 
 @dataclass(frozen=True, slots=True)
 class Signature:
-    """A `mark` on a text: read, approved or still-true. `received` is when it reached this machine."""
+    """A person's sign-off on a text.
+
+    `mark` is read, approved or still-true. `received` is the time at which it reached this machine.
+    """
 
     id: str
     by: Contributor
@@ -67,11 +73,11 @@ class Signature:
 
 @dataclass(frozen=True, slots=True)
 class ReadRequest:
-    """A request to read an item. It asks `people`, or without any the whole circle, by the day `due`.
+    """A request that members read an item by the day `due`. Without `people` it asks the whole circle.
 
-    `waits`: the user is asked, and has not signed. `reminded` is when the user was last reminded.
-    `manages`: the user is the asker or an admin. Only then are `asked`, `signed` and `shut_out` filled in.
-    `shut_out` are the asked members who joined without the past, and cannot open the request or the text.
+    `waits`: the user is asked, and has not signed. `reminded` is when the user was last reminded. `manages`:
+    the user is the asker or an admin. Only then are `asked`, `signed` and `shut_out` filled in. `shut_out`
+    are the asked members who joined without the team's history, and cannot open the request or the text.
     """
 
     id: str
@@ -95,11 +101,12 @@ class ReadRequest:
 
 @dataclass(frozen=True, slots=True)
 class Standing:
-    """The sign-offs that concern the reader of an item.
+    """The state of an item's sign-offs, as far as it concerns the user who reads the item.
 
-    `requests` are the open ones. `own` is the user's signature or confirmation, and `approval` an admin's:
-    that of the shown text, or else the newest. `has_record`: `sign_offs.RECORD` has something for the user.
-    `is_on_record`: it may have signatures, which dropped versions would leave without proof.
+    `requests` are the open requests to read. `own` is the user's signature or confirmation, and `approval` an
+    admin's approval. Each is that of the shown text, or else the newest. `has_record`: the route
+    `sign_offs.RECORD` has something for the user. `is_on_record`: the item may have signatures, which would
+    lose their proof if versions were dropped.
     """
 
     requests: tuple[ReadRequest, ...] = ()
@@ -113,16 +120,20 @@ class Standing:
 
 @dataclass(frozen=True, slots=True)
 class ToRead:
-    """The requests that wait for the user, and the user's own that a member cannot open, by due day."""
+    """The requests to read that need the user's attention, ordered by due day.
+
+    These are the requests that wait for the user, and the user's own requests that a member cannot open.
+    """
 
     requests: tuple[ReadRequest, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Signer:
-    """A person in the record. `state` is signed, waiting or shut-out; releases may add others.
+    """One person's row in a `SignOffRecord`.
 
-    `name` is theirs in the circle. `earlier` is the last signature of a person who has not signed now.
+    `state` is signed, waiting or shut-out; releases may add others. `name` is the person's name in the
+    circle. `earlier` is the last signature of a person who has not signed this time.
     """
 
     person: Contributor
@@ -136,9 +147,10 @@ class Signer:
 
 @dataclass(frozen=True, slots=True)
 class SignOffRecord:
-    """The people who have and have not signed `request`. Without any request, all who have signed.
+    """A report of who has and has not signed `request`. Without any request, it lists all signers.
 
-    `requests` are all that the user manages, newest first. `texts` are those that have signatures.
+    `requests` are all requests that the user manages, newest first. `texts` are the texts that have
+    signatures.
     """
 
     item: str
@@ -168,14 +180,21 @@ class AskRequest:
 
 @dataclass(frozen=True, slots=True)
 class SignRequest:
-    """`shown` are the versions that were read, from the item's `shown`. By default, the present text."""
+    """A request to sign or approve a text.
+
+    `shown` lists the versions that the user read, copied from the item's `shown`. By default the present text
+    is signed.
+    """
 
     shown: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class ShownText:
-    """The user was shown the text of the versions `shown`, or only its changes `since` some others."""
+    """A report that the user saw the text of the versions `shown`.
+
+    With `since`, the user saw only the changes since those versions.
+    """
 
     shown: tuple[str, ...]
     since: tuple[str, ...] = ()
@@ -183,9 +202,10 @@ class ShownText:
 
 @dataclass(frozen=True, slots=True)
 class TextToSign:
-    """The `text` that a reference means. `is_known`: the user has read, written or named it.
+    """The text that the user would sign for a reference, and whether the user has read it.
 
-    `earlier` is another text that they have read.
+    `is_known`: the user has read, written or named this `text`. `earlier` is another text that the user has
+    read.
     """
 
     item: str
@@ -208,16 +228,20 @@ class RemindRequest:
 
 @dataclass(frozen=True, slots=True)
 class RequestChoice:
-    """`request` is the beginning of a request's id. By default it is the newest that the user manages."""
+    """The choice of one of an item's requests to read.
+
+    `request` is a prefix of the request's id. The default is the newest request that the user manages.
+    """
 
     request: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class SignOffWritten:
-    """The comment that carries a `mark`. `people` counts those who are asked or reminded.
+    """The result of a sign-off action: the comment that was written to carry its `mark`.
 
-    `unchanged`: the same was said before, so nothing was written. `shut_out` is as in `ReadRequest`.
+    `people` counts the members who are asked or reminded. `unchanged`: the same was said before, so nothing
+    was written. `shut_out` is as in `ReadRequest`.
     """
 
     id: str
@@ -233,14 +257,17 @@ class SignOffWritten:
 
 @dataclass(frozen=True, slots=True)
 class SinceRequest:
-    """`approved`: compare with the approved text, instead of the one that the user signed or confirmed."""
+    """A request for the changes since the text that the user signed or confirmed.
+
+    With `approved`, the diff starts at the approved text instead.
+    """
 
     approved: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class ChangesSince:
-    """A unified diff from the text of a `signature` to the present one, of the versions `shown`."""
+    """A unified diff from the text of `signature` to the present text, whose versions are `shown`."""
 
     item: str
     signature: Signature
@@ -250,16 +277,21 @@ class ChangesSince:
 
 @dataclass(frozen=True, slots=True)
 class ProofRequest:
-    """`version` is the id of a version, or several with spaces. By default, the latest with signatures."""
+    """A request to export the signatures of a text.
+
+    `version` is the id of a version, or several ids with spaces between them. The default is the latest text
+    with signatures.
+    """
 
     version: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Exported:
-    """A file's `name` and `content`, to be saved as UTF-8 with its line ends, and what it `reveals`.
+    """An exported file of sign-offs. Save `content` as UTF-8, and keep its line ends.
 
-    `signatures` counts those of readers, without the `approvals`.
+    `reveals` says what the file discloses. `signatures` counts the signatures of readers, without the
+    `approvals`.
     """
 
     name: str
@@ -273,7 +305,10 @@ class Exported:
 
 @dataclass(frozen=True, slots=True)
 class CheckedMark:
-    """A valid signature in a file. `signer` is the name in it, and `name` the one from the exporter."""
+    """A valid signature in an exported file.
+
+    `signer` is the name in the signature, and `name` is the name that the exporter gave.
+    """
 
     mark: str
     key: str
@@ -285,7 +320,7 @@ class CheckedMark:
 
 @dataclass(frozen=True, slots=True)
 class CheckedVersion:
-    """A version in a file, with the SHA-256 of its content."""
+    """A version in an exported file of signatures, with the SHA-256 of its content."""
 
     id: str
     title: str

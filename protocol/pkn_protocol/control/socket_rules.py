@@ -1,6 +1,6 @@
-"""Where the control socket lies and who may speak through it: the rules that both of its ends keep.
+"""Location and access checks of the control socket, shared by the daemon and its clients.
 
-Pure functions; each end looks at its own file system and socket and hands over what it found.
+The functions are pure. Each end inspects its own file system and socket, and passes in the results.
 """
 
 from __future__ import annotations
@@ -27,13 +27,14 @@ _PEER_CREDENTIALS: dict[str, tuple[int, int, str, int]] = {
 
 
 class UnsafeSocket(Exception):
-    """The folder or the other end of the socket is not ours; the text says what was found."""
+    """The socket's folder or its other end may belong to another user. The message says why."""
 
 
 def socket_path(home: str, user_id: int) -> str:
-    """The control socket's path for a home (absolute, links resolved) of a user.
+    """Return the path of the control socket. `home` is absolute, with its links resolved.
 
-    It lies in the home, or where that path would be too long in a runtime folder named after the home.
+    The socket lies in the home. If that path would be too long, it lies in a runtime folder named after the
+    home.
     """
     path = f"{home}/{SOCKET_NAME}"
     encoded = path.encode("utf-8", "surrogateescape")
@@ -46,7 +47,7 @@ def socket_path(home: str, user_id: int) -> str:
 
 
 def check_folder(folder: str, *, mode: int, owner: int, is_link: bool, user_id: int) -> None:
-    """Refuse a socket's folder that others could write to or own; values as `os.lstat` gives them.
+    """Refuse a socket folder that another user owns or could write to. The values come from `os.lstat`.
 
     Raises:
         UnsafeSocket: it is a link, belongs to another user, or its mode is not 0700.

@@ -14,12 +14,12 @@ from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.values import dataclass
 
 UPGRADE_FILE = "upgrading"
-"""A file in the home with the progress of an upgrade in words. The daemon does not answer meanwhile."""
+"""Name of a text file in the home with the progress of an upgrade. The daemon does not answer meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fetching:
-    """Of `known` records that were found to be lacking here `come` have come."""
+    """Progress of fetching missing records: `known` were found to be missing, and `come` have arrived."""
 
     come: int
     known: int
@@ -27,10 +27,10 @@ class Fetching:
 
 @dataclass(frozen=True, slots=True)
 class Recovered:
-    """The user's list of trusted people, as friends gave it back.
+    """The state of recovering the user's list of trusted people from friends.
 
-    `written`: when the user's lost machine wrote it; None until one has come back. `newer_until`: a newer one
-    may take its place until then. Both are in ms since 1970.
+    `written` is when the user's lost machine wrote the recovered list; None until a list has arrived. A newer
+    list may replace it until `newer_until`. Both times are in ms since 1970.
     """
 
     written: int | None = None
@@ -39,8 +39,11 @@ class Recovered:
 
 @dataclass(frozen=True, slots=True)
 class NightlyBackup:
-    """Backups that the daemon makes by itself. `made`: the last one, in ms since the epoch (null: none yet);
-    `problem`: why there is no newer one."""
+    """The state of the daemon's automatic backups.
+
+    `made` is the time of the last backup, in ms since the epoch, or null if there is none yet. `problem` says
+    why there is no newer one.
+    """
 
     folder: str
     made: int | None
@@ -71,7 +74,7 @@ class Alert:
 
 @dataclass(frozen=True, slots=True)
 class OpenDefault:
-    """A default that shows this computer to strangers. `other_value` of the setting prevents that."""
+    """A default setting that shows this computer to strangers. Setting `other_value` prevents that."""
 
     setting: str
     other_value: str
@@ -79,7 +82,7 @@ class OpenDefault:
 
 
 GIVE_LEADS = "give_leads"
-"""The setting by which the user names their friends to friends and colleagues."""
+"""Key of the setting that lets the user's friends and colleagues learn who the user's friends are."""
 GIVE_LEADS_WARNING = (
     "Your friends, and your colleagues in small teams, then learn which of your friends publish. "
     "They keep those people's public summaries, and so find them while you are offline."
@@ -88,10 +91,11 @@ GIVE_LEADS_WARNING = (
 
 @dataclass(frozen=True, slots=True)
 class LeadsState:
-    """The `summaries` that are kept of so many `people`, who are friends of friends or of colleagues.
+    """Statistics of leads: the friends of friends or of colleagues whose public summaries are kept.
 
-    They do not count among the `items`, `records` and `authors` of the status. `gives`: the user names their
-    own friends in turn; null until they have answered. `is_default`: they have not chosen that themselves.
+    `summaries` and `people` are counts. They are not part of the `items`, `records` and `authors` of the
+    status. `gives`: the user names their own friends in turn; null until the user has answered. `is_default`:
+    the user has not chosen that value.
     """
 
     summaries: int
@@ -107,20 +111,19 @@ class Alerts:
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """`id` is the person's did:key, `device` 64 hexadecimal digits, `listen` addresses as HOST:PORT.
+    """The state of the daemon, of its store and of its connections.
 
-    `author_secret_on_disk`: the author's secret still lies on this machine (`pkn identity recovery-words`
-    takes it away). `fetching` says how far it is with what peers hold and this machine lacks; None when
-    that is nothing. `news` counts items that are news. `held_bytes` is what is held for others with all
-    indexes, `max_disk_bytes` its ceiling. `fingerprint` is the six words of `id`. `clock_off_s` says by how
+    `id` is the person's did:key, and `fingerprint` its six words. `device` is 64 hexadecimal digits, and
+    `listen` has addresses as HOST:PORT. `author_secret_on_disk`: the author's secret is still on this machine
+    (`pkn identity recovery-words` removes it). `fetching` is the progress with records that peers have and
+    this machine lacks; None if there are none. `news` counts items that are news. `held_bytes` is the size of
+    what is stored for others, with all indexes, and `max_disk_bytes` is its limit. `clock_off_s` says by how
     many seconds this machine's clock is ahead of those of connected devices (negative: behind); None while
-    they agree, or nobody is there to compare with. `problems` are sentences that every command tells.
-    `damaged`: the database is damaged, and nothing is written any more. `recovered` is there while
-    friends are to give back whom the user trusts, and for a day after. `removed`: this machine has learnt
-    that it was removed from the user's devices. `old_trust` is a sentence that names the readers while
-    they may be out of date (`/v1/review`).
-
-    `meaning` is the state of search by meaning.
+    they agree, or no device is connected. `problems` are sentences that every command prints. `damaged`: the
+    database is damaged, and nothing is written any more. `recovered` is set while the user's list of trusted
+    people is being recovered from friends, and for a day after. `removed`: this machine has learnt that it
+    was removed from the user's devices. `old_trust` is a sentence that names the readers while they may be
+    out of date (`/v1/review`). `meaning` is the state of search by meaning.
     """
 
     id: str
@@ -165,7 +168,7 @@ class Status:
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """`fingerprint` is six words that two people read to each other."""
+    """The user's identity on this device. `fingerprint` is six words that two people read to each other."""
 
     id: str
     device: str
@@ -176,14 +179,17 @@ class Identity:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryWordsRequest:
-    """Without `confirm` the words are shown and nothing changes; with it the secret leaves the disk."""
+    """A request to show the recovery words, or to confirm them.
+
+    Without `confirm` the words are shown and nothing changes. With it the secret is removed from the disk.
+    """
 
     confirm: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class RecoveryWords:
-    """`words` are 24, or None when the request was the confirmation."""
+    """The 24 recovery words. `words` is None in the reply to a confirmation."""
 
     words: str | None
     removed: bool
@@ -208,7 +214,7 @@ class LogEntry:
 
 
 class SettingSource(StrEnum):
-    """Where a value comes from; `command-line` holds for this run alone."""
+    """The origin of a setting's value. A value from the `command-line` lasts only for this run."""
 
     DEFAULT = "default"
     FILE = "file"
@@ -217,9 +223,9 @@ class SettingSource(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """One setting; values are text as one would type them, `default` says what holds without one.
+    """One setting. Values are text as a user would type them, and `default` applies if none is set.
 
-    `needs_restart`: a changed value counts from the daemon's next start on. `alerts` come only with the
+    `needs_restart`: a changed value takes effect at the daemon's next start. `alerts` come only with the
     reply to a change.
     """
 
@@ -244,13 +250,18 @@ class SettingRequest:
 
 @dataclass(frozen=True, slots=True)
 class BrowserAddress:
-    """The page in the browser. `url` opens once, and lets that browser in; null when the page has ended."""
+    """The address of the web interface.
+
+    `url` works once, and signs that browser in. It is null once the web interface has been closed.
+    """
 
     url: str | None
 
 
 @dataclass(frozen=True, slots=True)
 class Stopping:
+    """The reply to a request to shut the daemon down."""
+
     stopping: bool
     pid: int
     undelivered: tuple[Undelivered, ...] = ()
@@ -259,6 +270,8 @@ class Stopping:
 
 @dataclass(frozen=True, slots=True)
 class LogFilter:
+    """A request for the last `lines` of the log. With `follow`, new entries follow."""
+
     lines: int = between(0, 1_000, 100)
     follow: bool = False
 

@@ -1,4 +1,7 @@
-"""Next steps for the user. The daemon names them; each face (command, web page, assistant) words them."""
+"""Next steps that a message suggests to the user.
+
+The daemon only names a step. Each front end (command, web interface, assistant) turns it into its own text.
+"""
 
 from __future__ import annotations
 
@@ -100,7 +103,7 @@ class NextStep:
 
 
 class NoticeCode(Enum):
-    """Meanings of the notices that the daemon branches on. Replies carry the sentence alone."""
+    """Codes of the notices that the daemon's own code branches on. Replies carry only the sentence."""
 
     UNREAD_ARCHIVE = auto()
     UNKNOWN_AUDIENCE = auto()
@@ -130,12 +133,15 @@ class NoticeCode(Enum):
     MERGE_CONFLICT = auto()
 
     def matches(self, *texts: object) -> bool:
-        """Tell whether any of these is a notice with this code."""
+        """Tell whether any of `texts` is a `Notice` with this code."""
         return any(isinstance(text, Notice) and text.code is self for text in texts)
 
 
 class Notice(str):
-    """A complete sentence with a next step, which each face adds in its own words, or with a code."""
+    """A complete sentence for the user that also carries a next step or a code.
+
+    Each front end appends the next step in its own words.
+    """
 
     next_step: NextStep | None
     code: NoticeCode | None
@@ -147,6 +153,6 @@ class Notice(str):
 
 
 def joined(text: str, advice: str) -> str:
-    """A sentence and its advice in one; the next step of the advice is kept."""
+    """Join a sentence and its advice with a semicolon, and keep the advice's next step."""
     sentence = "; ".join(part for part in (text, advice) if part)
     return Notice(sentence, advice.next_step) if isinstance(advice, Notice) else sentence

@@ -10,6 +10,8 @@ from enum import StrEnum
 
 
 class StreamEvent(StrEnum):
+    """The types of lines in a stream: the values of their key `event`."""
+
     PROGRESS = "progress"  # {"event", "progress": Progress}
     SNAPSHOT = "snapshot"  # {"event", "result": QueryResult so far}
     FINAL = "final"  # {"event", "result": QueryResult}
@@ -21,7 +23,7 @@ class StreamEvent(StrEnum):
     NEWS = "news"  # {"event", "news": News that came}
 
 
-# The key under which each event carries its shape; `watching` says nothing but that it is so.
+# The JSON key that holds each event's data. `watching` has no data.
 STREAM_KEY: dict[StreamEvent, str] = {
     StreamEvent.PROGRESS: "progress",
     StreamEvent.SNAPSHOT: "result",

@@ -16,6 +16,8 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Contributor:
+    """A person who wrote or signed something. `author_claimed`: the name is their claim, not a petname."""
+
     author: str
     author_name: str
     author_claimed: bool
@@ -24,13 +26,13 @@ class Contributor:
 
 @dataclass(frozen=True, slots=True)
 class ItemSummary:
-    """One item as lists show it: what its current record says, and where it stands with us.
+    """One item as lists show it: the fields of its current record, and its state on this machine.
 
-    `author_name` is the petname where there is one, else the claimed name, and then `author_claimed` is
-    true. `sources` are the devices known to hold the content. `verified`: the record's signature was
-    checked, and the passage (if any) against the content's digest. `doubted`: the author's sketches are not
-    believed (see `Person`). `begun_by` is the item's first writer, if `author` is a later editor.
-    `author_left`: the item is for a circle that `author` is no longer in.
+    `author_name` is the petname where there is one, else the claimed name, and then `author_claimed` is true.
+    `sources` are the devices known to hold the content. `verified`: the record's signature was checked, and
+    the passage (if any) against the content's digest. `doubted`: the author's sketches are not believed (see
+    `Person`). `begun_by` is the item's first writer, if `author` is a later editor. `author_left`: the item
+    is for a circle that `author` is no longer in.
     """
 
     id: str
@@ -60,7 +62,7 @@ class ItemSummary:
     """In a list of the trash, the time at which it was put there."""
     trashed_by: Contributor | None = field(default=None, kw_only=True)
     through: str | None = field(default=None, kw_only=True)
-    """The name of the person through whom an item from beyond the horizon came."""
+    """The name of the person who supplied an item from beyond the horizon."""
     colleague: bool = field(default=False, kw_only=True)
     """The author shares a team with the user, and is not trusted."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
@@ -68,9 +70,9 @@ class ItemSummary:
     dated: int | None = field(default=None, kw_only=True)
     """The date that the item states, such as that of an imported note."""
     feed: str | None = field(default=None, kw_only=True)
-    """The title of the feed whose entry it is. `author` has then only fetched it."""
+    """The title of the feed, if the item is a feed's entry. `author` has then only fetched it."""
     has_page: bool = field(default=False, kw_only=True)
-    """Its excerpt and passages may be of a web page."""
+    """Whether the item's excerpt and passages may come from a web page."""
     speaker: str | None = field(default=None, kw_only=True)
     """The asker of a passed-on question, or the writer of a passed-on or kept note, as `author` says."""
 
@@ -85,8 +87,11 @@ class ParentNote:
 
 @dataclass(frozen=True, slots=True)
 class ListFilter:
-    """`author` is a reference to a person; `since` in ms; `cursor` from the page before. `unanswered`: only
-    questions by the user and people near that no other one of them has answered."""
+    """The filters and paging of a list of items.
+
+    `author` is a reference to a person, `since` is in ms, and `cursor` comes from the previous page.
+    `unanswered`: only questions by the user and people near that no other one of them has answered.
+    """
 
     tags: tuple[str, ...] = ()
     author: str | None = None
@@ -98,11 +103,11 @@ class ListFilter:
     cursor: str | None = None
     unanswered: bool = False
     attachments: bool = True
-    """Also the pictures and files that belong to a note, and the notes that the user only sent or carries."""
+    """Also list a note's pictures and files, and the notes that the user only sent or carries."""
     unconfirmed: bool = False
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
     trash: bool = False
-    """The user's and their circles' trash instead, the last trashed first. Only `audience` narrows it."""
+    """List the user's and their circles' trash instead, last trashed first. Only `audience` narrows it."""
     folder: str | None = None
     """Only items in or below this folder."""
     sections: bool = False
@@ -114,7 +119,7 @@ class ListFilter:
 
 @dataclass(frozen=True, slots=True)
 class ItemList:
-    """Newest first; `cursor` asks for the next page, None at the end."""
+    """One page of a list of items, newest first. `cursor` asks for the next page, and is None at the end."""
 
     items: tuple[ItemSummary, ...]
     cursor: str | None = None

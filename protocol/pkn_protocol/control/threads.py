@@ -1,5 +1,4 @@
-"""Threads of comments: their order, and which comments are folded away at first. Every face shows them
-alike."""
+"""Order of comments in threads, and the choice of those that start collapsed. All front ends use it."""
 
 from __future__ import annotations
 
@@ -11,7 +10,7 @@ from pkn_protocol.control.items import Comment
 from pkn_protocol.control.verdicts import Verdict, mark_note
 
 MAX_VOUCHED = 3
-"""Comments that are shown at first of all who are near only because others vouched for them.
+"""Limit on the initially visible comments by people who are near only because others vouched for them.
 
 One person may use many names, and several friends may have vouched for them.
 """
@@ -21,9 +20,10 @@ _STRANGER_DISTANCE = 99
 def in_threads(
     comments: Sequence[Comment], verdicts: Sequence[Verdict] = ()
 ) -> Iterator[tuple[int, Comment]]:
-    """Yield each comment with its depth: threads by distance and time, replies by time, as in `comments`.
+    """Yield each comment with its depth, in the order of display.
 
-    A solution's thread comes first. Marks without words of their own are left out, unless they were answered.
+    Threads are ordered by their author's distance and then by time, and replies by time, as in `comments`. A
+    solution's thread comes first. Marks without text of their own are left out, unless they have replies.
     """
     answered_ids, solution_ids = (
         {comment.reply_to for comment in comments},
@@ -50,10 +50,10 @@ def in_threads(
 
 
 def unfolded(ordered: Sequence[Comment]) -> set[str]:
-    """Return the ids of the comments to show at first.
+    """Return the ids of the comments to show at first. The others start collapsed.
 
-    These are the comments by trusted people and those that they answer. There are few of people for whom
-    others vouched, but one through each voucher.
+    These are the comments by trusted people, and the comments that they answer. Only a few comments by
+    vouched-for people are added, but at least one for each person who vouched.
     """
     by_id = {comment.id: comment for comment in ordered}
     vouched = [comment for comment in ordered if comment.voucher is not None]
@@ -80,7 +80,10 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
 
 
 def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
-    """Label the solution of a question, and a mark that does not count for the text that is shown."""
+    """Return the label to show beside a comment, such as "solution" or "resolved", or an empty text.
+
+    A mark that does not count for the shown text is labelled "not a current mark".
+    """
     if any(verdict.answer == comment.id for verdict in verdicts):
         return "solution"
     if comment.resolved:
@@ -103,7 +106,7 @@ def is_by_stranger(comment: Comment) -> bool:
 
 
 def _sort_distance(comment: Comment) -> int:
-    """Return a comment's distance. The user's own stand among those of the people whom they trust."""
+    """Return the distance of a comment's author for sorting. The user counts as a trusted person."""
     return 1 if comment.own else _STRANGER_DISTANCE if comment.distance is None else comment.distance
 
 

@@ -1,4 +1,4 @@
-"""Titles by their beginning, for the completion in a shell."""
+"""Shapes of the lookup of titles by prefix, for completion in a shell."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ MAX_TITLES = 200
 
 @dataclass(frozen=True, slots=True)
 class TitlesRequest:
-    """`beginning` is matched in any letter case. `trash` asks for the items in the trash instead."""
+    """A request for the titles that start with `beginning`, in any letter case.
+
+    `trash` asks for the items in the trash instead.
+    """
 
     beginning: str
     trash: bool = False

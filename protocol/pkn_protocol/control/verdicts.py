@@ -29,5 +29,5 @@ class Verdict:
 
 
 def mark_note(text: str, mark: str | None) -> str:
-    """Return a comment's text without the words of its mark."""
+    """Return the writer's own note in a comment: its text without the fixed opening of its mark."""
     return text.removeprefix(MARK_TEXTS.get(mark or "", "")).strip()

@@ -1,4 +1,4 @@
-"""Shapes of the long works that tell their progress: `/v1/import`, `/v1/retract` and `/v1/verify`."""
+"""Shapes of the long operations that stream their progress: `/v1/import`, `/v1/retract` and `/v1/verify`."""
 
 from __future__ import annotations
 
@@ -16,11 +16,15 @@ RETRACTED = "retracted"
 
 @dataclass(frozen=True, slots=True)
 class ImportRequest:
-    """`paths` are absolute files and folders; `dry_run` counts and writes nothing. `again`: also what was
-    retracted or erased since. `everything`: also files that an import leaves out (secrets, caches, what
-    ignore files name); `also` names those of them to take where it is not everything. Without `audience` a
-    file that was imported keeps its item's. `keep_metadata`: as in PublishRequest. `widen`: the user's yes to
-    more readers than files had. If it is null, as from earlier clients, an `audience` counts as that yes."""
+    """A request to import files and folders.
+
+    `paths` are absolute. `dry_run` only counts, and writes nothing. `again`: also import what was retracted
+    or erased since. `everything`: also import the files that are usually left out (secrets, caches, what
+    ignore files name). Without it, `also` names those of them to import. Without `audience`, a file that was
+    imported before keeps its item's audience. `keep_metadata` is as in `PublishRequest`. `widen`: the user
+    agrees to more readers than the files had. If it is null, as from earlier clients, an `audience` counts as
+    that consent.
+    """
 
     paths: tuple[str, ...]
     audience: str | None = None
@@ -33,11 +37,11 @@ class ImportRequest:
     pages: bool = False
     """New and changed notes become pages, which other people can edit."""
     folder: str | None = None
-    """The folder of the tree that the files lie below."""
+    """The folder in pkn's tree below which the files are placed."""
     folder_names: bool | None = None
-    """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
+    """Whether readers see the names of subfolders. Null means yes, unless an earlier import hid them."""
     continues: bool = False
-    """The user's yes to continuing the items that other present members made of the same files."""
+    """The user agrees to continue the items that other present members made of the same files."""
     former_addresses: tuple[str, ...] = ()
     """Web addresses that the wiki had. Links below them lead to the imported pages."""
     as_followed: bool = False
@@ -58,7 +62,7 @@ NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is 
 
 @dataclass(frozen=True, slots=True)
 class FileNote:
-    """What there is to say about one file; `note` in words."""
+    """A message about one file of an import. `note` is text for the user."""
 
     path: str
     note: str
@@ -69,28 +73,32 @@ class FileNote:
 
 
 HIDDEN = "hidden"
-"""The reason of an ignored file that is nothing to tell: its name begins with a dot."""
+"""The reason for ignoring a file whose name begins with a dot. It is not worth reporting."""
 
 
 @dataclass(frozen=True, slots=True)
 class IgnoredFile:
-    """A file or a folder that an import leaves out; `note` is the reason in words, `secret` whether it holds
-    keys or passwords."""
+    """A file or folder that an import leaves out.
+
+    `note` is the reason as text. `secret`: the file holds keys or passwords.
+    """
 
     path: str
     note: str
     secret: bool = False
     corrected: bool = False
-    """Releases up to 0.6 took it. If it is shared, `left` tells that once."""
+    """Releases up to 0.6 imported this file. If it is shared, the summary's `left` reports that once."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeftItem:
-    """The earlier item of a file. It is for `audience`, though its file became one for `now`.
-    `id` is the item's. Items that more people have than `now` are told until they are
-    retracted; `now` is `nobody` for a file that an import leaves out. `widened`: the file's new item has
-    readers that this one lacks. `too_wide`: this item has readers that the file no longer allows; older
-    daemons do not say."""
+    """An earlier item of a file that stays behind, because the file now has another audience.
+
+    `id` and `audience` are the item's, and `now` is the file's new audience. `now` is `nobody` for a file
+    that an import leaves out. Items that have more readers than `now` are reported until they are retracted.
+    `widened`: the file's new item has readers that this one lacks. `too_wide`: this item has readers that the
+    file no longer allows; older daemons do not say.
+    """
 
     path: str
     id: str
@@ -99,13 +107,12 @@ class LeftItem:
     widened: bool = False
     too_wide: bool | None = None
     moves: bool | None = None
-    """It ends with a notice, and its id leads to the new item. Older daemons do not say."""
+    """The item ends with a notice, and its id leads to the new item. Older daemons do not say."""
 
 
 @dataclass(frozen=True, slots=True)
 class GoneFile:
-    """A file below an imported folder that is there no more, while the item that came from it stays. `id` is
-    the item's."""
+    """A file that has disappeared from an imported folder, while its item stays. `id` is the item's."""
 
     path: str
     id: str
@@ -115,8 +122,10 @@ class GoneFile:
 
 @dataclass(frozen=True, slots=True)
 class PlannedFile:
-    """A new or changed file of a dry run and its audience; `why` says in words why it is not the audience
-    that was asked for, and is empty otherwise."""
+    """A new or changed file of a dry run, with the audience that it would get.
+
+    `why` explains why that is not the requested audience, and is empty otherwise.
+    """
 
     path: str
     audience: str
@@ -125,8 +134,11 @@ class PlannedFile:
 
 @dataclass(frozen=True, slots=True)
 class FoundExport:
-    """A file that another program exported. `name` says which, as in `Evernote export`, and `entry` what it
-    has `entries` of, as in `note`."""
+    """A file that another program exported.
+
+    `name` is its format, such as `Evernote export`. `entries` counts its entries, and `entry` is the noun for
+    one of them, such as `note`.
+    """
 
     path: str
     name: str
@@ -136,10 +148,13 @@ class FoundExport:
 
 @dataclass(frozen=True, slots=True)
 class ImportedBundle:
-    """A file that `pkn export bundle` wrote. `packer` is the name of the person who claims to have packed it.
-    Of its records so many are new, `known` already, or refused; `refused` counts them by the reason in words.
-    `contents` are now complete. `damage` says in words where the file is damaged: what stood before it is
-    stored. `left_out` contents by others have no room here."""
+    """The result of importing a file that `pkn export bundle` wrote.
+
+    `packer` is the name of the person who claims to have packed it. `records` counts the new records, and
+    `known` those that were stored already. `refused` counts the refused records by reason. `contents` counts
+    the contents that are now complete, and `left_out` those by others for which this machine has no room.
+    `damage` says where the file is damaged. Everything before the damage is stored.
+    """
 
     path: str
     packer: str
@@ -153,9 +168,11 @@ class ImportedBundle:
 
 @dataclass(frozen=True, slots=True)
 class Omission:
-    """Things of one kind that an import left out, kept private or could not convert. `what` names `count` of
-    them, as in `restricted pages`. `outcome` says what became of them and why, and `cure` what the user can
-    do. `names` are titles, files or macros, as foreign text."""
+    """Things of one kind that an import left out, kept private or could not convert.
+
+    `what` is the noun that goes with `count`, such as `restricted pages`. `outcome` says what became of them
+    and why, and `cure` what the user can do. `names` are titles, files or macros, as untrusted text.
+    """
 
     count: int
     what: str
@@ -166,8 +183,11 @@ class Omission:
 
 @dataclass(frozen=True, slots=True)
 class ImportAccount:
-    """The texts of an import, changed or not. `links` and `pictures` count the targets in each text that its
-    readers can open, and `dead_links` and `dead_pictures` the others. Web addresses are not counted."""
+    """An import's report on its texts, changed or not, and on their links and pictures.
+
+    `links` and `pictures` count the targets in each text that its readers can open, and `dead_links` and
+    `dead_pictures` the others. Web addresses are not counted.
+    """
 
     pages: int = 0
     links: int = 0
@@ -176,20 +196,23 @@ class ImportAccount:
     dead_pictures: int = 0
     omissions: tuple[Omission, ...] = ()
     files: int = 0
-    """Pictures and all else that stays a file."""
+    """The number of pictures and other files that do not become texts."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImportSummary:
-    """`imported` counts new and changed files; `by_audience` how many of those go to whom; `skipped` are
-    files that were left out because what they held was retracted; `linked` counts unchanged files with a new
-    version, since something they link to has become an item; `gone` are files that were imported before.
-    `files` names each new or changed file, in a dry run alone; `ignored` are files and folders that an import
-    leaves out, each with the reason. `with_place` counts pictures and films for others that may still say
-    where they were taken. `exports` are files of other programs; their entries have paths below the file.
-    `feeds` counts new feeds of OPML files; what they bring comes later. `bundles` are files of records, which
-    are not counted elsewhere; in a dry run they are only named. `withheld`: files that get more readers only
-    with `widen`; `notes` says so of each."""
+    """The result of an import, or the plan of a dry run.
+
+    `imported` counts new and changed files, and `by_audience` counts them by audience. `skipped` are files
+    that were left out because their content was retracted. `linked` counts unchanged files with a new
+    version, since something they link to has become an item. `gone` are files that were imported before and
+    have disappeared. `files` names each new or changed file, only in a dry run. `ignored` are files and
+    folders that an import leaves out, each with the reason. `with_place` counts pictures and videos for
+    others that may still say where they were taken. `exports` are files of other programs, whose entries have
+    paths below the file. `feeds` counts new feeds of OPML files, whose entries arrive later. `bundles` are
+    files of records, which are not counted elsewhere; in a dry run they are only named. `withheld` are files
+    that get more readers only with `widen`, and `notes` says so of each.
+    """
 
     imported: int
     unchanged: int
@@ -219,11 +242,14 @@ class ImportSummary:
     continued: tuple[FileNote, ...] = ()
     """Files that are new to this machine and continue a circle's items; `note` names the item's owner."""
     unconfirmed: tuple[FileNote, ...] = ()
-    """Files that would do so with `continues`, and are new items without it; `note` names the owner."""
+    """Files that would continue a circle's items with `continues`, and are new items without it.
+
+    `note` names the owner.
+    """
     cautions: tuple[FileNote, ...] = ()
     """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
     account: ImportAccount | None = None
-    """Older daemons give none."""
+    """The report on texts, links and omissions. Older daemons give none."""
     undelivered: tuple[Undelivered, ...] = ()
     """The user's writing for the audiences of `by_audience` that no other person has yet."""
     kept_back: tuple[FileNote, ...] = ()
@@ -232,9 +258,12 @@ class ImportSummary:
 
 @dataclass(frozen=True, slots=True)
 class RetractRequest:
-    """All that is named is retracted: `items` by reference, what came from files at and below `paths`
-    (absolute, also where they are gone), and with `last_import` all that the last import brought in.
-    `dry_run` says what that is, and retracts nothing."""
+    """A request to retract several items.
+
+    `items` are references. `paths` selects the items that came from files at and below these absolute paths,
+    even if the files are gone. `last_import` selects all items of the last import. `dry_run` lists the
+    selected items, and retracts nothing.
+    """
 
     items: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()
@@ -250,19 +279,22 @@ class RetractRequest:
     """As an admin of `circle`, erase each version and remark there that has these words."""
     circle: str | None = None
     anyway: bool = False
-    """Erase also so much that members with an older release cannot sync until they update."""
+    """Erase even if the erasure is so large that members with an older release must update to sync."""
     inside_words: bool = False
-    """Erase `words` of letters alone also inside longer words."""
+    """Erase `words` also inside longer words, if they consist only of letters."""
     sections: bool = False
     """Erase `words` also in the sections of `circle` of which the user is an admin."""
     shown: str | None = None
-    """The `shown` of a dry run with `words`. A page whose hits have changed since is left, and reported."""
+    """The token `shown` of a dry run with `words`. A page whose hits have changed is skipped and reported."""
 
 
 @dataclass(frozen=True, slots=True)
 class FormerReader:
-    """A person who could read what is retracted, and is no longer in its audience. `claimed`: the name is
-    their own claim. `reachable`: the retraction can get to them; they keep the text until it does."""
+    """A person who could read a retracted item, and is no longer in its audience.
+
+    `claimed`: the name is their own claim. `reachable`: the retraction can get to them; they keep the text
+    until it does.
+    """
 
     id: str
     name: str
@@ -272,8 +304,11 @@ class FormerReader:
 
 @dataclass(frozen=True, slots=True)
 class RetractedItem:
-    """`id` is the item's, `versions` how many were deleted here, `retraction` the record that says so (empty
-    in a dry run)."""
+    """The result of retracting one item.
+
+    `id` is the item's, and `versions` counts the versions deleted on this machine. `retraction` is the id of
+    the record that announces it, and is empty in a dry run.
+    """
 
     id: str
     title: str
@@ -292,8 +327,11 @@ class RetractedItem:
 
 @dataclass(frozen=True, slots=True)
 class AttachmentOutcome:
-    """A picture or file of a retracted note. `outcome` is `retracted`, `narrowed` or `kept`, and `note` says
-    that in words, with the reason."""
+    """The fate of a picture or file of a retracted note.
+
+    `outcome` is `retracted`, `narrowed` or `kept`. `note` says the same as text for the user, with the
+    reason.
+    """
 
     id: str
     title: str
@@ -303,8 +341,11 @@ class AttachmentOutcome:
 
 @dataclass(frozen=True, slots=True)
 class RetractSummary:
-    """`readers` is how many people could read what was for `trusted`. `attachments`: own pictures and files
-    that the retracted texts showed."""
+    """The result of retracting several items, or the plan of a dry run.
+
+    `readers` counts the people who could read the items for `trusted`. `attachments` are the user's pictures
+    and files that the retracted texts showed.
+    """
 
     items: tuple[RetractedItem, ...]
     readers: int
@@ -325,7 +366,10 @@ class RetractSummary:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """`total` is None until it is known; `what` is a path or title to show, foreign text."""
+    """The progress of a long operation.
+
+    `total` is None until it is known. `what` is a path or title to show, as untrusted text.
+    """
 
     done: int
     total: int | None
@@ -334,14 +378,14 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class VerifyRequest:
-    """One item, or everything held here."""
+    """A request to verify one item, or without `item` everything that this machine stores."""
 
     item: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class BadThing:
-    """A record or block that is not what it claims; `problem` in words, `hint` what to do."""
+    """A record or block that failed verification. `problem` says why, and `hint` what to do."""
 
     id: str
     title: str
@@ -351,8 +395,11 @@ class BadThing:
 
 @dataclass(frozen=True, slots=True)
 class VerifySummary:
-    """How many records and payloads were checked, and the bad ones. `gone` counts contents of earlier
-    versions whose originals have been changed or moved since, as they may."""
+    """The result of a verification: the numbers of checked records and payloads, and the bad ones.
+
+    `gone` counts contents of earlier versions whose original files have since been changed or moved, which is
+    allowed.
+    """
 
     records: int
     payloads: int
@@ -361,7 +408,7 @@ class VerifySummary:
 
 
 class Work(Stream[Request, Result, Progress | Result]):
-    """Route of a long work: progress, then its summary."""
+    """The route of a long operation, which streams its progress and then a summary."""
 
     def __init__(
         self, line: str, request: type[Request], reply: type[Result], about: str, **options: Any

@@ -24,7 +24,7 @@ def next_hop(hops: int | None) -> int:
 
 
 class Parcels:
-    """Outgoing records by neighbour and author."""
+    """A collector of outgoing records, which batches them into pushes by neighbour and author."""
 
     def __init__(self) -> None:
         self.lazy_recipients: dict[AuthorId, set[DeviceId]] = {}
@@ -37,6 +37,7 @@ class Parcels:
         self._hops[(device, fresh.author)] = next_hop(hops)
 
     def pushes(self) -> Iterable[SendPush]:
+        """Yield the collected records as pushes that each fit into one message."""
         for (device, author), records in self._records.items():
             hops = self._hops[(device, author)]
             batch: list[Cid] = []
@@ -69,7 +70,7 @@ def announce_messages(
 
 
 class Announcements:
-    """Sender of each neighbour's bounded queue of ids."""
+    """The queues of record ids that wait to be announced, one bounded queue for each neighbour."""
 
     def __init__(
         self,
@@ -86,6 +87,7 @@ class Announcements:
         self._limits = limits
 
     def next_due(self) -> int | None:
+        """Return the earliest time at which a queue must be sent, or None."""
         return min((n.flush_at for n in self._neighbours if n.flush_at is not None), default=None)
 
     def tell(self, now: int, effects: list[Effect]) -> None:
@@ -97,7 +99,10 @@ class Announcements:
     def chosen(
         self, neighbours: list[Neighbour], author: AuthorId, parcels: Parcels, now: int
     ) -> list[Neighbour]:
-        """Choose the eager and new neighbours, and a few random others that stay the same for a batch."""
+        """Choose the neighbours to announce a record to.
+
+        These are all eager and new neighbours, and a few random others that stay the same for a batch.
+        """
         always_notified = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
         others = [n for n in neighbours if not (n.is_new(now) or n.is_eager(author))]
         lazy_devices = parcels.lazy_recipients.setdefault(author, set())
@@ -121,6 +126,10 @@ class Announcements:
     def put(
         self, neighbour: Neighbour, name: Name, is_awaited: bool, now: int, effects: list[Effect]
     ) -> None:
+        """Queue an id for a neighbour. It is due at once if `is_awaited`, or if the neighbour is new.
+
+        A full queue is emptied, and replaced by a comparison.
+        """
         if len(neighbour.queue) >= self._limits.queued_each:
             neighbour.queue.clear()
             neighbour.flush_at = None

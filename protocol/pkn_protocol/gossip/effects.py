@@ -11,7 +11,11 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Fresh:
-    """A newly stored record. `size` is its block's bytes. `scope` is empty or a circle's tag."""
+    """A newly stored record, as the broadcast sees it.
+
+    `size` is its block's bytes. `scope` is empty or a circle's tag. `standing` marks the kinds that are
+    needed before all others, such as `device`.
+    """
 
     id: Cid
     author: AuthorId
@@ -43,7 +47,7 @@ class SendPush:
 
 @value_class
 class Names:
-    """Available records of one author, with `hops` as in a push."""
+    """The announced short ids of one author's records. `hops` is as in `SendPush`."""
 
     author: AuthorId
     shorts: tuple[ShortId, ...]
@@ -60,7 +64,7 @@ class SendAnnounce:
 
 @value_class
 class SendGraft:
-    """Request these records, and future pushes for `tree`."""
+    """Request the records `shorts` from a neighbour, and future pushes for `tree`."""
 
     device: DeviceId
     author: AuthorId
@@ -79,7 +83,7 @@ class SendPrune:
 
 @value_class
 class CompareDue:
-    """Compare, which is cheaper than announcing this many records."""
+    """Start a full comparison with a neighbour, which is cheaper than announcing very many records."""
 
     device: DeviceId
 
@@ -95,7 +99,7 @@ class Charge:
 
 @value_class
 class WakeAt:
-    """Call `timer` at this time; replaces the one before."""
+    """Call `Broadcast.timer` at this time. It replaces the previous `WakeAt`."""
 
     time: int
 

@@ -15,7 +15,7 @@ from pkn_protocol.values import dataclass
 
 
 class Name(NamedTuple):
-    """A record's name in gossip messages."""
+    """A record's key in gossip messages: its author and its short id."""
 
     author: AuthorId
     short: ShortId
@@ -32,23 +32,28 @@ class State(Enum):
     FETCHED = auto()
     """Relayed after a request or comparison, so a later push does not indicate a cycle."""
     KEPT = auto()
-    """Not relayed, being refused or a stranger's."""
+    """Not relayed, because it was refused or is a stranger's."""
 
 
 @dataclass(slots=True)
 class Entry:
-    """One record. `known_by`, `told` and the like are bit sets of neighbours."""
+    """The gossip state of one recent record.
+
+    `known_by`, `told`, `asked`, `asked_again` and `answering` are bit sets of neighbours.
+    """
 
     id: Cid
     state: State
     since: int
     fresh: Fresh | None = None
+    """The record, once it is stored and may be relayed."""
     hops: int | None = None
     """Hops from the publisher, if known."""
     by: DeviceId | None = None
     """The tree neighbour that delivered it."""
     known_by: int = 0
     told: int = 0
+    """Neighbours to which its id was announced."""
     asked: int = 0
     """Neighbours that requested it."""
     asked_again: int = 0
@@ -60,7 +65,7 @@ class Entry:
 
 
 class History:
-    """Entries bounded by count and age, evicting the oldest."""
+    """A cache of the entries of recent records, bounded by count and age. It evicts the oldest."""
 
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
@@ -89,6 +94,7 @@ class History:
             self._entries.popitem(last=False)
 
     def newest(self, since: int, most: int) -> Iterator[tuple[Name, Entry]]:
+        """Yield at most `most` entries that are no older than `since`, newest first."""
         for name, entry in islice(reversed(self._entries.items()), most):
             if entry.since < since:
                 return

@@ -16,7 +16,7 @@ class BroadcastLimits:
     """Lazy neighbours that get each id. If the tree fails, a node hears nothing with probability e^-3, and a
     comparison brings the record."""
     new_for: int = 2000
-    """Time after a neighbour's first ids in which the tree may still grow there."""
+    """Time for which a neighbour counts as new after its first ids, since the tree may still grow there."""
     missed_for: int = 10_000
     missed: int = 512
     """Age and number of recent records announced to a neighbour that joins the tree."""
@@ -24,7 +24,7 @@ class BroadcastLimits:
     """Ids wait between this time and twice as long. That batches them, and keeps two neighbours from
     announcing a record to each other."""
     patience: int = 150
-    """Initial wait for the tree to deliver an announced record. It adapts up to `most_patience`."""
+    """Initial timeout for the tree to deliver an announced record. It adapts up to `most_patience`."""
     most_patience: int = 1500
     graft_again: int = 500
     """Timeout before asking the next announcer."""
@@ -38,9 +38,9 @@ class BroadcastLimits:
     arriving_for: int = 30_000
     """A received record that is not stored within this time may come again."""
     missing_each: int = 4096
-    """Most missing records per announcer. More are left to the next comparison."""
+    """Limit on missing records per announcer. More are left to the next comparison."""
     queued_each: int = 4096
-    """Most queued ids per neighbour. For more, a comparison is cheaper."""
+    """Limit on queued ids per neighbour. For more, a comparison is cheaper."""
     trees: int = 512
     """Per-author trees kept for each neighbour. An evicted author returns to the shared tree, which costs a
     duplicate or a repair."""

@@ -18,7 +18,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class Missing:
-    """A missing record. `waiting` lists unasked announcers, and `charged` is the first announcer."""
+    """An announced record that has not arrived.
+
+    `waiting` lists the announcers not asked yet. The record counts against the limit of `charged`, the first
+    announcer.
+    """
 
     since: int
     charged: DeviceId
@@ -33,6 +37,7 @@ class Missing:
     """Neighbours asked outside the tree."""
 
     def note(self, hops: int, neighbour: Neighbour) -> None:
+        """Remember an announcer, and its path if that is the shortest so far."""
         self.tellers |= neighbour.bit
         device = neighbour.device
         if hops and (self.nearest is None or hops < self.nearest[0]):
@@ -41,7 +46,7 @@ class Missing:
 
 @dataclass(slots=True)
 class Due:
-    """Requests that are due, and requests that timed out."""
+    """The requests to send now (`asks`) and the requests that timed out (`in_vain`), by neighbour."""
 
     asks: dict[DeviceId, list[Name]] = field(default_factory=dict)
     in_vain: dict[DeviceId, list[Name]] = field(default_factory=dict)
@@ -50,7 +55,7 @@ class Due:
 
 
 class MissingRecords:
-    """Missing records, bounded per first announcer."""
+    """The announced records that have not arrived, with a limit for each first announcer."""
 
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
@@ -85,7 +90,7 @@ class MissingRecords:
         return True
 
     def came(self, name: Name) -> Missing | None:
-        """Stop waiting for a record."""
+        """Stop waiting for a record, and return its entry if it was missing."""
         missing = self._missing.pop(name, None)
         if missing is not None:
             self._count_by_announcer[missing.charged] -= 1
@@ -118,7 +123,10 @@ class MissingRecords:
         return requests
 
     def gone(self, neighbour: Neighbour, now: int, is_urgent: Callable[[Name], bool]) -> None:
-        """Reassign a departed neighbour's requests. `is_urgent` marks records without a path in the tree."""
+        """Reassign the requests of a neighbour that disconnected.
+
+        `is_urgent` tells whether a record has no path in the tree, and must be requested at once.
+        """
         device = neighbour.device
         for name, missing in list(self._missing.items()):
             missing.tellers &= ~neighbour.bit
@@ -165,7 +173,7 @@ _TIMEOUT_GROWTH, _TIMEOUT_DECAY = 1.2, 0.98
 
 
 class Grafts:
-    """One node's requests for missing records, with an adaptive timeout in ms."""
+    """The sender of requests (grafts) for missing records, with an adaptive timeout in ms."""
 
     def __init__(
         self,
@@ -189,7 +197,7 @@ class Grafts:
         return int(self._timeout * (1 + self._random()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
-        """Repair the tree for records that arrived only outside it."""
+        """Repair the tree if it never delivered records that were fetched outside it."""
         for doubt in self._trees.health.doubts_due(now):
             entry = self._history.get(doubt.name, now)
             if entry is not None and not entry.is_late:

@@ -17,20 +17,22 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
 Key = TypeVar("Key", bound=Hashable)
-"""A device, or the owner's handle for one that is not identified yet."""
+"""A device, or the caller's handle for a device that is not identified yet."""
 HOLDERS = 2
-"""Neighbours that should hold each wanted author."""
+"""The number of neighbours that should store each wanted author's records."""
 SECTION_NEIGHBOURS = 4
 """Neighbours sought in each section. Only its members carry its records, and in a large team they seldom meet
 by chance. A split then needs two groups of five that never picked each other."""
 AUTHORS_AN_EXCHANGE, MAX_STRETCH = 16, 32
-"""Exchanges are rarer among more authors, up to so many times. A new connection costs bytes for each author,
-and one exchange by anybody heals a partition."""
+"""The interval between exchanges of a neighbour grows with the wanted authors, by at most this factor.
+
+A new connection costs bytes for each author, and one exchange by any node heals a partition.
+"""
 
 
 @value_class
 class ViewLimits:
-    """Numbers of neighbours; times in seconds."""
+    """Limits on the number of neighbours, and the intervals for replacing one, in seconds."""
 
     full: int = 32
     """Up to this many known peers, as on a local network, all are neighbours."""
@@ -38,7 +40,7 @@ class ViewLimits:
     """Neighbours sought in larger networks. 5 keep a random graph of 10,000 connected when half of it fails
     (HyParView), and 16 halve the path length."""
     most: int = 32
-    """Most neighbours, including inbound ones."""
+    """The maximum of neighbours, including inbound ones."""
     dials: int = 8
     """Concurrent dials."""
     exchange_every: float = 300.0
@@ -58,11 +60,14 @@ class NeighbourCandidate(Generic[Key]):
     sections: frozenset[str] = frozenset()
     """The sections that its person shares with the user."""
     is_newly_added: bool = False
-    """Whether the user added that person to one lately, so that they may not know of it."""
+    """Whether the user recently added that person to a section, so that they may not know of it yet."""
 
 
 class Neighbourhood(Generic[Key]):
-    """The active view. `chance` returns numbers in [0, 1)."""
+    """The current neighbours (HyParView's active view), and the choice of whom to dial or evict.
+
+    `chance` returns random numbers in [0, 1).
+    """
 
     def __init__(self, *, chance: Callable[[], float], limits: ViewLimits | None = None) -> None:
         self.limits = limits or ViewLimits()
@@ -82,7 +87,7 @@ class Neighbourhood(Generic[Key]):
         self._wanted_authors = frozenset(authors)
 
     def describe(self, candidate: NeighbourCandidate[Key]) -> None:
-        """Update a neighbour's trust and held authors."""
+        """Update a neighbour's trust, and the authors that it stores."""
         if candidate.key in self._neighbours:
             self._store_neighbour(candidate)
 
@@ -111,7 +116,11 @@ class Neighbourhood(Generic[Key]):
         others: int,
         now: float,
     ) -> list[Key]:
-        """Choose the `ready` candidates to dial. `others` counts those available later."""
+        """Choose which of the `ready` candidates to dial now.
+
+        `under_way` are the candidates being dialled. `others` counts the candidates that become available
+        later.
+        """
         limits = self.limits
         free_slots = limits.dials - len(under_way)
         if len(self._neighbours) + len(ready) + len(under_way) + others > limits.full:
@@ -129,7 +138,7 @@ class Neighbourhood(Generic[Key]):
         """Return the times of the next exchange, with and without a missing wanted author."""
         if self._exchange_times is None:
             limits, stretch = self.limits, min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
-            # By chance, so that some are early when all have started together.
+            # Randomised, so that some nodes are early when all have started together.
             interval = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
             self._exchange_times = now + min(limits.exchange_when_lacking, interval), now + interval
         return self._exchange_times
@@ -145,7 +154,7 @@ class Neighbourhood(Generic[Key]):
         dialling: Iterable[NeighbourCandidate[Key]],
         free_slots: int,
     ) -> list[Key]:
-        """Choose members of the sections that have the fewest neighbours, and those who may not know one."""
+        """Choose members of the sections with the fewest neighbours, and newly added members."""
         active = [candidate for candidate in (*self._neighbours.values(), *dialling) if candidate.sections]
         members, chosen = [candidate for candidate in ready if candidate.sections], list[Key]()
         counts = _count_by_section(active)
@@ -155,7 +164,7 @@ class Neighbourhood(Generic[Key]):
                 candidate.is_newly_added
                 and not candidate.sections <= self._notified_sections.get(candidate.key, frozenset())
             )
-            # A quarter of the slots stays free of them, or each dial would evict another one.
+            # A quarter of the slots stays free of section members, or each dial would evict another one.
             if len(active) + len(chosen) >= self.limits.most * 3 // 4:
                 return needs_notifying
             return max(needs_notifying, *(SECTION_NEIGHBOURS - counts[name] for name in candidate.sections))
@@ -185,8 +194,11 @@ class Neighbourhood(Generic[Key]):
         dialling: Iterable[NeighbourCandidate[Key]],
         free_slots: int,
     ) -> list[Key]:
-        """Fill a quarter of the slots with trusted devices, up to half for rare authors, the rest at
-        random."""
+        """Choose candidates for the free slots.
+
+        A quarter of the slots goes to trusted devices, up to half to holders of rare authors, and the rest at
+        random.
+        """
         chosen: list[Key] = []
         active = [*self._neighbours.values(), *dialling]
         holder_counts = self._count_holders(active) if len(active) < self.limits.target // 2 else {}
@@ -250,6 +262,7 @@ class Neighbourhood(Generic[Key]):
         trusted_count: int,
         section_counts: Counter[str],
     ) -> int:
+        """Rank a neighbour from 0 to 3. The lowest rank is evicted first."""
         if any(section_counts[name] <= SECTION_NEIGHBOURS for name in candidate.sections):
             return 3
         if candidate.trusted and trusted_count <= self.limits.target // 4:

@@ -21,7 +21,7 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class Branch:
-    """A link's membership in the shared tree and in recent authors' trees."""
+    """A link's eager or lazy state in the shared tree, and in the own trees of recent authors."""
 
     most_authors: int
     shared: bool = False
@@ -52,7 +52,10 @@ class Branch:
             self._own.popitem(last=False)
 
     def leaves(self, author: AuthorId) -> Tree:
-        """Return the tree to leave after a duplicate. A second author's duplicate means the shared one."""
+        """Note a duplicate push, and return the tree that the link should leave.
+
+        That is the author's tree, or the shared tree after a duplicate of a second author.
+        """
         if not self.shared:
             return Tree.AUTHOR
         previous_author, self._duplicate_of = self._duplicate_of, author
@@ -61,7 +64,11 @@ class Branch:
 
 @dataclass(slots=True)
 class Neighbour:
-    """A neighbour with its `bit` in bit sets. Unless it `speaks` gossip, it gets only pushes."""
+    """The gossip state of one connected device.
+
+    `bit` stands for it in bit sets. `speaks` is false if it does not support gossip, and then it gets only
+    pushes.
+    """
 
     device: DeviceId
     bit: int
@@ -70,8 +77,9 @@ class Neighbour:
     queue: dict[Name, None] = field(default_factory=dict)
     flush_at: int | None = None
     settled_at: int | None = None
-    """Until then ids are sent at once, since the tree grows along them. None before the first."""
+    """Until this time ids are sent at once, since the tree grows along them. None before the first id."""
     pruned: OrderedDict[AuthorId, int] = field(default_factory=OrderedDict)
+    """The time of the last prune that was sent, for each recent author."""
     undelivered: int = 0
     ignored_until: int = 0
 

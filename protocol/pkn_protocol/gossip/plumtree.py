@@ -61,7 +61,10 @@ class Counts:
 
 
 class Broadcast:
-    """The broadcast state machine. `chance` returns numbers in [0, 1). Times are in ms."""
+    """The state machine of the broadcast. Each event returns the effects to carry out.
+
+    `chance` returns random numbers in [0, 1). Times are in ms.
+    """
 
     def __init__(
         self,
@@ -100,7 +103,10 @@ class Broadcast:
         )
 
     def neighbour_up(self, device: DeviceId, now: int, *, speaks: bool = True) -> Effects:
-        """Add a neighbour that has sent its want. Unless it `speaks` gossip, it gets only pushes."""
+        """Add a neighbour that has sent its want.
+
+        `speaks` is false if it does not support gossip, and then it gets only pushes.
+        """
         if self._neighbours.get(device) is not None:
             self.neighbour_down(device, now)
         # The bit may be reused.
@@ -147,7 +153,7 @@ class Broadcast:
         return self._finish_effects([*parcels.pushes(), *effects])
 
     def settled(self, author: AuthorId, ids: Iterable[Cid], source: DeviceId | None, now: int) -> Effects:
-        """Note records that were refused, or are held but not relayed."""
+        """Note records that were refused, or that are stored but not relayed."""
         sender = self._neighbours.get(source)
         for cid in ids:
             name = Name(author, short_id(cid))
@@ -165,7 +171,7 @@ class Broadcast:
     def push_received(
         self, device: DeviceId, author: AuthorId, ids: Sequence[Cid], hops: int, now: int
     ) -> Effects:
-        """Handle a push of unchecked records. `stored` or `settled` follows."""
+        """Handle a push of unchecked records. A call of `stored` or `settled` follows."""
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
@@ -212,7 +218,7 @@ class Broadcast:
         return self._finish_effects(effects)
 
     def heeds(self, device: DeviceId, author: AuthorId, now: int) -> bool:
-        """Tell whether a neighbour's announcements of an author count."""
+        """Tell whether this node acts on a neighbour's announcements of an author, or ignores them."""
         neighbour = self._neighbours.get(device)
         if neighbour is None or now < neighbour.ignored_until:
             return False
@@ -231,7 +237,7 @@ class Broadcast:
         now: int,
         held: Collection[ShortId] = (),
     ) -> Effects:
-        """Handle an announcement. `held` are the `unknown` ids that the store has."""
+        """Handle an announcement. `held` lists the ids that the history lacks but the store has."""
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
@@ -366,6 +372,7 @@ class Broadcast:
         return chosen
 
     def _finish_effects(self, effects: list[Effect]) -> Effects:
+        """Add a `WakeAt` if the next deadline has changed, and return the effects."""
         wake = self.next_wake = self._next_due()
         if wake is not None and wake != self._scheduled_wake:
             self._scheduled_wake = wake

@@ -20,14 +20,14 @@ from pkn_protocol.sync.spreading import ArrivalMode, CompareDue, Eager, Give, Lo
 from pkn_protocol.values import dataclass
 
 MAX_CHARGED = 16_384
-"""Most useless work per connection, in records. It is four times `missing_each`."""
+"""Limit on the useless work that a connection may cause, in records. It is four times `missing_each`."""
 FORGIVEN_A_SECOND = 8
-"""Decay of charges, about the rate that a lossy link causes."""
+"""Charged records that are forgiven each second, about the rate that a lossy link causes."""
 
 
 @dataclass(slots=True)
 class _ChargeAccount:
-    """The charges of a connection."""
+    """The useless work that a connection has caused, which decays with time."""
 
     amount: float = 0.0
     updated_at: int = 0
@@ -39,7 +39,10 @@ class _ChargeAccount:
 
 
 class TreeSpreading:
-    """A `Spreading` along trees. `chance` returns numbers in [0, 1)."""
+    """The implementation of `Spreading` that broadcasts along Plumtree's trees.
+
+    `chance` returns random numbers in [0, 1).
+    """
 
     messages: tuple[type[m.Message], ...] = (m.Announce, m.Graft, m.Prune)
 
@@ -180,6 +183,7 @@ class TreeSpreading:
 
     @property
     def _node(self) -> Neighbours:
+        """The sync node's view of the connections. Raises ValueError before `attach`."""
         if self._neighbours is None:
             raise ValueError("not attached to a node")
         return self._neighbours

@@ -32,7 +32,7 @@ _MAX_PARENTS = 1024
 
 
 class Doubt(NamedTuple):
-    """A record from `giver` outside the tree, which the tree should deliver by `due`."""
+    """A pending check of the tree: it should deliver by `due` a record that `giver` sent outside it."""
 
     due: int
     name: Name
@@ -40,7 +40,7 @@ class Doubt(NamedTuple):
 
 
 class TreeHealth:
-    """One node's record of how well its trees deliver."""
+    """One node's statistics on how reliably its trees deliver records."""
 
     def __init__(self) -> None:
         self._parents: OrderedDict[AuthorId, DeviceId] = OrderedDict()
@@ -107,7 +107,7 @@ _SLACK_HOPS = 2
 
 
 class Trees:
-    """One node's links in the trees."""
+    """The rules by which one node adds its links to the broadcast trees, and removes them."""
 
     def __init__(self, neighbours: Neighbours, interests: Interests, limits: BroadcastLimits) -> None:
         self.health = TreeHealth()
@@ -139,7 +139,7 @@ class Trees:
         return tree
 
     def missed(self, giver: DeviceId, author: AuthorId) -> list[Effect]:
-        """Count a record that the tree missed, and graft its giver if the tree is broken."""
+        """Count a record that the tree missed. If the tree is broken, graft its sender, `giver`."""
         neighbour = self._neighbours.get(giver)
         if neighbour is None or neighbour.is_eager(author) or not self._interests.brings(giver, author):
             return []

@@ -1,4 +1,4 @@
-"""The `data` by which a further machine joins its person (SPEC, Devices, Joining)."""
+"""The `data` of the messages by which a new device joins its person (SPEC, Devices, Joining)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pkn_protocol.records.signing import SigningKey
 from pkn_protocol.values import value_class
 
 PUBLIC_NAME = "this device"
-"""The name in every `device` record. Everybody can read these, so they say nothing about the machine."""
+"""The name in every `device` record. These records are public, so the name says nothing about the machine."""
 GUEST_AGENT = "pkn-join/"
 """The beginning of the `agent` of a machine that connects only to join."""
 _SIGNATURE_BYTES = 64
@@ -30,6 +30,7 @@ class Consent:
 
     @classmethod
     def of(cls, author: AuthorId, device_key: SigningKey, time: int) -> Consent:
+        """Create a device's consent, signed with its key."""
         return cls(DeviceId(device_key.public), time, countersign_device(author, device_key, time))
 
     @classmethod

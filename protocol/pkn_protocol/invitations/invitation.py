@@ -17,12 +17,12 @@ SECRET_BYTES = 16
 DEFAULT_PORT = 7867
 """Port that an address without one means."""
 MAX_BYTES = 91
-"""With the prefix these make 149 characters, and a QR code of 37 modules."""
+"""Size limit of an invitation. With the prefix it makes 149 characters, and a QR code of 37 modules."""
 MAX_ADDRESSES = 8
 MAX_INTRODUCERS = 2
 MINUTE_MS = 60_000
 REMEMBERED_MS = 30 * 24 * 60 * MINUTE_MS
-"""An inviter remembers for so long whom an expired invitation admitted: the answer may have been lost."""
+"""Time for which an inviter remembers whom an expired invitation admitted. The answer may have been lost."""
 _HASH_BYTES = 16
 _EXPIRY_BYTES = 4
 _PORT_BYTES = 2
@@ -67,7 +67,7 @@ class BadInvitation(ValueError):
 
 @value_class
 class Address:
-    """Place where the inviter listens. `host` is an IP address or a host name."""
+    """An address at which the inviter listens. `host` is an IP address or a host name."""
 
     host: str
     port: int
@@ -75,7 +75,10 @@ class Address:
 
 @value_class
 class Invitation:
-    """`key_hash` names the inviter's author key. `expires` is in ms since 1970, a whole minute."""
+    """A decoded invitation.
+
+    `key_hash` is the hash of the inviter's author key. `expires` is in ms since 1970, and a whole minute.
+    """
 
     kind: Kind
     key_hash: bytes
@@ -83,11 +86,11 @@ class Invitation:
     expires: int
     addresses: tuple[Address, ...]
     introducers: tuple[Address, ...] = ()
-    """Listeners of the inviter's friends, who pass the guest on."""
+    """Addresses of the inviter's friends, who pass the guest on to the inviter."""
     pin: bytes = b""
     """The hash by which a link names its circle."""
     mailbox: bool = False
-    """Whether the circle has a mailbox, at which the guest can knock."""
+    """Whether the circle has a mailbox, in which the guest can leave a join request (a knock)."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -95,14 +98,14 @@ class Invitation:
 
 
 def hash_key(author: AuthorId) -> bytes:
-    """Hash an author key as an invitation names it."""
+    """Return the hash of an author key that an invitation carries."""
     return blake2b(author, digest_size=_HASH_BYTES, person=b"pkn invited key1").digest()
 
 
 def fitting_introducers(
     introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b"", *, mailbox: bool = False
 ) -> tuple[Address, ...]:
-    """Choose the introducers that an invitation has room for beside some addresses."""
+    """Choose the introducers that fit into an invitation which already has the addresses `beside`."""
     used_bytes = len(_encode_entries(beside, (), pin, mailbox))
     return _choose_fitting(introducers, _encode_introducer, used_bytes)[:MAX_INTRODUCERS]
 
@@ -114,7 +117,7 @@ def fitting_addresses(
     *,
     mailbox: bool = False,
 ) -> tuple[Address, ...]:
-    """Choose the addresses that an invitation has room for, the first ones first."""
+    """Choose the addresses that fit into an invitation. Earlier addresses have priority."""
     return _choose_fitting(addresses, _encode_address, len(_encode_entries((), introducers, pin, mailbox)))[
         :MAX_ADDRESSES
     ]
@@ -155,7 +158,7 @@ def encode_invitation(invitation: Invitation) -> bytes:
 
 
 def decode_invitation(data: bytes) -> Invitation:
-    """Read an invitation from its bytes, of which there are as many as the second one says.
+    """Decode an invitation. `data` must have the length that its second byte states.
 
     Raises:
         BadInvitation: with the flaw.
@@ -216,7 +219,7 @@ def _encode_introducer(address: Address) -> bytes | None:
 
 
 def _encode_address(address: Address) -> bytes | None:
-    """Write an address with its type and length; None if the format has no room for it."""
+    """Encode an address with its type and length. Return None if the format cannot hold it."""
     port = address.port.to_bytes(_PORT_BYTES, "big")
     try:
         packed = ipaddress.ip_address(address.host).packed

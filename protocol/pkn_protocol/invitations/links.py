@@ -26,7 +26,10 @@ def link_key(secret: bytes) -> Ed25519Key:
 
 
 def pin_of(secret: bytes, circle: str) -> bytes:
-    """Name a circle in a link, by its `audience`. Two links of one circle have different pins."""
+    """Return the pin: the keyed hash by which a link names its circle.
+
+    `circle` is the circle's `audience`. Two links of one circle have different pins.
+    """
     return blake2b(circle.encode(), key=secret, digest_size=PIN_BYTES, person=b"pkn link pin   1").digest()
 
 
@@ -37,7 +40,7 @@ def link_proof(secret: bytes, transcript: bytes) -> tuple[bytes, bytes]:
 
 
 def proves_link(public: bytes, transcript: bytes, signature: bytes) -> bool:
-    """Check a guest's signature."""
+    """Tell whether a guest's signature proves that the guest holds the link with the key `public`."""
     return verify(public, _SIGNING_CONTEXT + transcript, signature)
 
 
@@ -57,7 +60,10 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
 
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
-    """Write the `data` for a guest who is not admitted. It shows that the host knows the link's circle."""
+    """Write the `data` that refers a guest, who is not admitted, to the addresses of admins.
+
+    It shows that the host knows the link's circle.
+    """
     fitting = [admin for admin in admins if len(admin.host.encode()) <= _MAX_HOST_BYTES][:MAX_ADDRESSES]
     return encode({"circle": circle, "admins": [[admin.host, admin.port] for admin in fitting]})
 
@@ -72,6 +78,7 @@ def read_referral(data: bytes, link: Invitation) -> list[Address]:
 
 
 def _read_circle_fields(data: bytes, link: Invitation) -> tuple[str, Fields]:
+    """Decode `data`, and return its circle and fields. Raises BadField if the circle is not the link's."""
     fields = Fields(decode(data, most_bytes=len(data)))
     circle = fields.text("circle", AUDIENCE_BYTES)
     if pin_of(link.secret, circle) != link.pin:

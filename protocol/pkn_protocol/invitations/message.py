@@ -11,10 +11,10 @@ from pkn_protocol.values import value_class
 
 INVITATION_FILE_SUFFIX = ".pkninvite"
 MAX_FILE_BYTES = 64 * 1024
-"""The part of a file that is read: a long mail."""
+"""Limit on the bytes that are read from an invitation file: enough for a long mail."""
 TEAM_LABEL, INVITER_LABEL = "Team", "Invited by"
 _MAX_NAME_BYTES = 64
-"""Windows passes on about 2,000 characters of a `mailto:` address, and the invitation comes last."""
+"""Names are short because Windows cuts `mailto:` at about 2,000 characters, and the invitation comes last."""
 
 _JOINING_STEPS = """\
 1. Install pkn, if you do not have it yet.
@@ -37,7 +37,7 @@ class InvitationMessage:
 
 
 def write_message(invitation: Invitation, *, inviter: str, until: str) -> InvitationMessage:
-    """Word an invitation of a person or into a team. It is short enough for a `mailto:` address."""
+    """Compose the message that invites a friend or a team member. It fits into a `mailto:` address."""
     inviter = inviter.encode()[:_MAX_NAME_BYTES].decode(errors="ignore")
     # One of two teams with the same name is called OWNER/NAME, with the inviter's private name for the owner.
     if team := (invitation.circle or "").rpartition("/")[2]:
@@ -62,7 +62,10 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Invita
 
 
 def read_message_field(text: str, label: str) -> str:
-    """Read a field of a message, or nothing. It is for display only, since anybody can write it."""
+    """Return the value after `label` in a message, or an empty text.
+
+    It is for display only, since anybody can write it.
+    """
     match = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,{_MAX_NAME_BYTES}}})\r?$", text, re.MULTILINE)
     return match[1].strip() if match and match[1].isprintable() else ""
 

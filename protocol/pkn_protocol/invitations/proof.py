@@ -10,6 +10,6 @@ PROOF_BYTES = 32
 
 
 def proof_of(kind: Kind, secret: bytes, transcript: bytes) -> bytes:
-    """Prove the secret on the connection with this transcript. Elsewhere the proof is worth nothing."""
+    """Return the proof of knowing `secret`. It is valid only on the connection with this transcript."""
     message = bytes((kind,)) + transcript
     return blake2b(message, key=secret, digest_size=PROOF_BYTES, person=b"pkn invitation 1").digest()

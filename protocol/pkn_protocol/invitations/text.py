@@ -36,7 +36,7 @@ def write_invitation(invitation: Invitation) -> str:
 
 
 def write_data(data: bytes) -> str:
-    """Write the bytes of an invitation with the prefix."""
+    """Turn the bytes of an invitation into text: the prefix, and digits of base 32."""
     digits = _digit_count(len(data))
     number = int.from_bytes(data, "big") << (digits * _BITS_PER_DIGIT - len(data) * 8)
     return PREFIX + "".join(
@@ -73,6 +73,7 @@ def read_invitation(text: str) -> Invitation:
 
 
 def _digit_count(length: int) -> int:
+    """Return the number of base-32 digits for `length` bytes."""
     return -(-length * 8 // _BITS_PER_DIGIT)
 
 

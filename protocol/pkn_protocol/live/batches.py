@@ -1,4 +1,4 @@
-"""The parts of a shared draft: its start, batches of steps, and clocks (SPEC, Live)."""
+"""The parts of a shared draft: its start, batches of editing steps, and vector clocks (SPEC, Live)."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from pkn_protocol.records.limits import DRAFT_FIELD_SIZES
 from pkn_protocol.values import value_class
 
 NAME_BYTES = 16
-"""The hash that names a start, or a batch at its place."""
+"""Size of a node's name: the hash of a start, or of a batch together with its parent's name."""
 TAB_BYTES = 8
 MAX_SEQ = 2**32 - 1
 MAX_STEP_BYTES = 256 * 1024
-"""Steps of one batch, such as a long pasted text."""
+"""Size limit of the steps in one batch, such as a long pasted text."""
 MAX_RUN_BATCHES = 256
 MAX_RUN_BYTES = 384 * 1024
-"""Steps in one message. With all that names them it stays within the largest frame."""
+"""Size limit of the steps in one message. With their other fields they fit into the largest frame."""
 MAX_TEXT_BYTES = 384 * 1024
 MAX_CURSOR_BYTES = 512
 MAX_HOPS = 8
@@ -28,7 +28,10 @@ MAX_DISCARDED_TABS = 256
 _KEY_PREFIX_BYTES, _CLOCK_ENTRY_BYTES = DRAFT_FIELD_SIZES.start, DRAFT_FIELD_SIZES.step
 
 Clock: TypeAlias = Mapping[bytes, int]
-"""The number of each tab's last batch. A branch that has it also has the tab's earlier ones."""
+"""A vector clock: the number of each tab's last batch.
+
+A branch that has this batch also has the tab's earlier ones.
+"""
 
 
 @value_class
@@ -42,6 +45,7 @@ class DraftStart:
     text: str
 
     def key(self) -> bytes:
+        """Return the hash that identifies this start and its draft."""
         return _hash_node(
             b"", [list(map(CidLink, self.versions)), self.time, self.title, list(self.tags), self.text]
         )
@@ -49,7 +53,10 @@ class DraftStart:
 
 @value_class
 class Batch:
-    """Steps of one tab, which only editors understand. It keeps `tab` and `seq` when it is rebased."""
+    """Editing steps from one browser tab. Only editors can interpret them.
+
+    A batch keeps `tab` and `seq` when it is rebased.
+    """
 
     tab: bytes
     seq: int
@@ -61,9 +68,11 @@ class Batch:
         return len(self.steps.encode())
 
     def name(self, parent: bytes) -> bytes:
+        """Return the hash that names this batch as a child of the node `parent`."""
         return _hash_node(parent, [self.tab, self.seq, self.author, self.steps])
 
     def is_in(self, clock: Clock) -> bool:
+        """Tell whether the branch with this clock includes the batch."""
         return self.seq <= clock.get(self.tab, 0)
 
 
@@ -81,10 +90,12 @@ def clock_of(batches: Iterable[Batch]) -> dict[bytes, int]:
 
 
 def clock_covers(clock: Clock, other: Clock) -> bool:
+    """Tell whether `clock` includes every batch that `other` includes."""
     return all(seq <= clock.get(tab, 0) for tab, seq in other.items())
 
 
 def merge_clocks(clocks: Iterable[Clock]) -> dict[bytes, int]:
+    """Return the clock with each tab's highest number in any of `clocks`."""
     merged: dict[bytes, int] = {}
     for clock in clocks:
         merged |= {tab: seq for tab, seq in clock.items() if seq > merged.get(tab, 0)}
@@ -103,14 +114,15 @@ def read_clock(data: bytes) -> dict[bytes, int]:
 
 
 def write_draft_field(key: bytes, clock: Clock) -> bytes:
-    """Write a version's field `draft`. Of too many tabs, the last ones stay."""
+    """Encode a version's field `draft`. If the clock has too many tabs, only the last ones are kept."""
     return key[:_KEY_PREFIX_BYTES] + write_clock(clock)[_KEY_PREFIX_BYTES - DRAFT_FIELD_SIZES[-1] :]
 
 
 def is_same_draft(field: bytes, key: bytes) -> bool:
-    """Tell whether a field `draft` names the draft of a key, or of another such field."""
+    """Tell whether a version's field `draft` belongs to the draft of `key`, which may be such a field too."""
     return field[:_KEY_PREFIX_BYTES] == key[:_KEY_PREFIX_BYTES]
 
 
 def read_draft_clock(field: bytes) -> dict[bytes, int]:
+    """Return the clock in a version's field `draft`."""
     return read_clock(field[_KEY_PREFIX_BYTES:])

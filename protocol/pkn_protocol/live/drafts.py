@@ -1,4 +1,7 @@
-"""A private draft meets the text that survived an erasure, a move or tidying (SPEC, Live, Private drafts)."""
+"""Merge of a private draft onto the text left by an erasure, a move or tidying (SPEC, Live, Private drafts).
+
+A *gap* is the `[erased]` that stands in place of erased words.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
 
 _MIN_ERASED_CHARS = 4
-"""No shorter words can be erased."""
+"""Shorter words cannot be erased."""
 _CONTEXT_CHARS = 24
-"""The text on each side of a gap by which its place is found in an earlier text."""
+"""Characters on each side of a gap that are used to find its position in an earlier text."""
 _MIN_CONTEXT_WORDS = 3
 """With fewer words around a gap, as in "Call [erased]", a lone writer's new lines match it by chance."""
 _MAX_GAPS = 64
@@ -27,15 +30,19 @@ _SPACED_SCRIPT = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+
 
 @value_class
 class DraftContent:
+    """The title, tags and text of a draft or a version."""
+
     title: str = ""
     tags: tuple[str, ...] = ()
     text: str = ""
 
     @property
     def full_text(self) -> str:
+        """The title, tags and text, joined by line breaks."""
         return "\n".join((self.title, *self.tags, self.text))
 
     def cleaned(self, clean: Callable[[str], str]) -> DraftContent:
+        """Apply `clean` to the title and text, and drop the tags that it would change."""
         tags = tuple(tag for tag in self.tags if clean(tag) == tag)
         return DraftContent(clean(self.title), tags, clean(self.text))
 
@@ -48,10 +55,11 @@ def merge_draft(
     has_new_erasure: bool,
     is_shared: bool = False,
 ) -> DraftContent:
-    """Carry the changes from `start` to `present` over to `survivor`. Conflicts get marks.
+    """Apply the changes between `start` and `present` to `survivor`. Conflicts get marks.
 
-    `has_new_erasure` says that the page's level is above the draft's. Without a start every difference gets
-    marks. `is_shared` says that colleagues had the draft open, and may have published its typing.
+    `has_new_erasure` says that the page's erasure level is above the draft's. Without a start every
+    difference gets marks. `is_shared` says that colleagues had the draft open, and may have published its
+    typing.
     """
     clean = make_eraser(start, present, survivor, has_new_erasure=has_new_erasure, is_shared=is_shared)
     start, present = start and start.cleaned(clean), present.cleaned(clean)
@@ -75,7 +83,10 @@ def make_eraser(
     has_new_erasure: bool,
     is_shared: bool = False,
 ) -> Callable[[str], str]:
-    """Make the function that takes the erased words out of a draft. No record names them."""
+    """Return a function that replaces the erased words in a draft's text with gaps.
+
+    No record names those words, so they are inferred by comparing the texts.
+    """
     before, after = start.full_text if start else "", survivor.full_text
     min_words = 1 if is_shared or start is None else _MIN_CONTEXT_WORDS
     phrases = sorted(
@@ -94,8 +105,8 @@ def make_eraser(
 
 
 def erase_as_in_saved(start: DraftContent | None, present: DraftContent, saved: DraftContent) -> DraftContent:
-    """Take out of an open editor's text the words that were erased in its `saved` draft."""
-    # The start explains its gaps first, or a line typed since could pass for the erased one.
+    """Remove from an open editor's text the words that were erased in its `saved` draft."""
+    # Match the gaps against the start first, or a line typed since could be taken for the erased one.
     present = present.cleaned(make_eraser(start, DraftContent(), saved, has_new_erasure=False))
     return present.cleaned(make_eraser(present, DraftContent(), saved, has_new_erasure=False))
 
@@ -156,7 +167,7 @@ def find_added_passages(start: DraftContent, present: DraftContent) -> list[str]
         blocks = []
     passages, position = [], 0
     for _, match_start, size in blocks:
-        # A space or a short word that both have does not part a new sentence.
+        # A space or a short word that both texts share does not split a new sentence.
         if len("".join(added[match_start : match_start + size]).strip()) >= _MIN_ERASED_CHARS:
             passages.append("".join(added[position:match_start]))
             position = match_start + size

@@ -7,14 +7,16 @@ from pkn_protocol.records.ids import Cid, DeviceId
 
 REPEAT_SECONDS = 20.0
 LIFETIME_SECONDS = 45.0
-"""An announcement outlasts one that is lost."""
+"""Lifetime of an announcement. It is long enough to survive one lost repetition."""
 _LOST_GRACE_SECONDS = 2.0
 MAX_ANNOUNCEMENTS = 1024
 MAX_PER_NEIGHBOUR = 256
-"""Announcements that came from one neighbour, so that a liar leaves room for the others."""
+"""Limit on the announcements from one neighbour, so that a liar leaves room for the others."""
 
 
 class Presence:
+    """The latest announcement of each device for each page that it edits, with its expiry and sender."""
+
     def __init__(self) -> None:
         self._entries: dict[tuple[Cid, DeviceId], tuple[m.Writing, float, DeviceId | None]] = {}
 
@@ -37,7 +39,7 @@ class Presence:
         return True
 
     def on_neighbour_lost(self, device: DeviceId, now: float) -> None:
-        """Let the announcements of a lost neighbour end soon. If it still writes, it repeats them."""
+        """Expire a disconnected neighbour's announcements soon. If it still writes, it repeats them."""
         for key, (announcement, expires_at, source) in self._entries.items():
             if announcement.writer.device == device:
                 self._entries[key] = announcement, min(expires_at, now + _LOST_GRACE_SECONDS), source
@@ -46,9 +48,11 @@ class Presence:
         self._entries = {key: entry for key, entry in self._entries.items() if entry[1] > now}
 
     def source_of(self, item: Cid, device: DeviceId) -> DeviceId | None:
+        """Return the neighbour that delivered a device's announcement for a page, if any."""
         return entry[2] if (entry := self._entries.get((item, device))) else None
 
     def active_announcements(self, item: Cid | None = None) -> list[m.Writing]:
+        """List the announcements of the devices that have not left, for one page or for all."""
         announcements = (announcement for announcement, _, _ in self._entries.values())
         return [
             announcement

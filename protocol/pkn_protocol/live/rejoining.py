@@ -1,7 +1,7 @@
-"""Merge of two texts that one draft became on the two sides of a split, once no editor is open.
+"""Merge of the two texts that one shared draft became during a network split, once no editor is open.
 
-No version has the draft's text at the split, and an ordinary merge would take all that was typed before it
-for two insertions. Here, a line that both sides added was typed once.
+No version has the draft's text at the split. So an ordinary merge would treat all that was typed before the
+split as two insertions. This merge keeps a line that both sides added only once.
 """
 
 from __future__ import annotations
@@ -15,12 +15,16 @@ from pkn_protocol.text.matching import LineMatcher
 
 _WORD = re.compile(r"\s*\S+|\s+")
 _MIN_SHARED_WORDS = 3
+"""With this many words shared at their ends, two lines always count as one. Short lines need fewer."""
 _LOOKAHEAD_LINES = 8
-"""Lines that one side may have put before a line that both went on with."""
+"""The number of lines that are searched for the other side's form of a line that both sides continued."""
 
 
 def rejoin_texts(base: str, left: str, right: str) -> str:
-    """Raises TooDifferent if comparing the texts would take too long."""
+    """Merge two texts that grew from `base`, and keep the lines that both added only once.
+
+    Raises TooDifferent if comparing the texts would take too long.
+    """
     texts = [text.rstrip("\n").split("\n") for text in (base, left, right)]
     pairs = [pair for text in texts[1:] for pair in pairwise(["", *text])]
     # Both sides may have put a paragraph behind the same blank line.
@@ -61,7 +65,10 @@ def _merge_added_lines(left: Sequence[str], right: list[str]) -> Iterator[str]:
 
 
 def _join_lines(left: str, right: str) -> str | None:
-    """Join two lines that were one at the split. The words that each side put between stand both."""
+    """Join two lines that were one at the split, and keep the words that each side inserted.
+
+    Return None if the lines share too few words.
+    """
     short, long = sorted((left, right), key=len)
     if short.strip() and long.startswith(short):
         return long

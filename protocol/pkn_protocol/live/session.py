@@ -1,4 +1,4 @@
-"""One daemon's part in writing one page together (SPEC, Live).
+"""One daemon's state machine for editing a page together with other devices (SPEC, Live).
 
 The device that has attended longest is the host. Each daemon follows the neighbour with the shortest path to
 it. Offers go up these paths, and batches and cursors spread along them. A host only prevents branches: while
@@ -19,28 +19,34 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.values import dataclass
 
 RETRY_SECONDS = 2.0
-"""An offer that has not moved the line by then was lost, or the way to the host is dead."""
+"""Timeout of an offer.
+
+If the line has not grown by then, the offer was lost or the path to the host is dead.
+"""
 _MAX_TABS = 128
 
 
 @dataclass(slots=True)
 class _Peer:
-    """A connected device that attends."""
+    """A connected device that has the page open."""
 
     route: m.Attend
     sent_route: m.Attend | None = None
     has_our_summary: bool = False
-    """This side has sent its `summary`."""
+    """Whether this side has sent the summary of its tree (`m.Held`)."""
     summary: m.Held | None = None
     served_tree: StepTree | None = None
     sent_nodes: int = 0
-    """The peer has so many nodes of `served_tree`, in their order."""
+    """The number of nodes of `served_tree` that the peer has, in their order."""
     cursor_counts: dict[bytes, int] = field(default_factory=dict)
     """The count of each cursor that the peer has."""
 
 
 class LiveSession:
-    """Call `advance` after any other method, and at `deadline`. It returns the messages to send."""
+    """The live editing of one page on this device: its peers, its route to the host, and the draft.
+
+    Call `advance` after any other method, and at `deadline`. It returns the messages to send.
+    """
 
     def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
         self.item, self.me, self.tree = item, me, tree
@@ -48,7 +54,7 @@ class LiveSession:
         self.cursors: dict[bytes, m.Cursor] = {}
         self.route = self._route_as_host = m.Attend(item, since, (me.device,))
         self.suspect: DeviceId | None = None
-        """The followed neighbour, if the last `advance` had to repeat an offer."""
+        """The upstream neighbour, if the last `advance` had to repeat an offer. It may be unreachable."""
         self._cursor_count = since
         self._turns = OfferQueue()
         self._offers_to_forward: list[m.Submit] = []
@@ -58,7 +64,7 @@ class LiveSession:
 
     @property
     def upstream(self) -> DeviceId | None:
-        """The neighbour on the way to the host. The host has none."""
+        """The next neighbour on the path to the host, or None if this device is the host."""
         return self.route.path[-2] if len(self.route.path) > 1 else None
 
     @property
@@ -75,11 +81,12 @@ class LiveSession:
         return replace(self.route, first=True)
 
     def adopt_start(self, start: DraftStart) -> None:
-        """Go on with another draft, if its start wins."""
+        """Switch to a new draft with this start, if it outranks the current draft's start."""
         if self.tree is None or (start.time, start.key()) > self.tree.rank:
             self.tree = StepTree(start)
 
     def offer(self, tab: bytes, parent: bytes, batches: Sequence[Batch]) -> None:
+        """Queue the batches of a local tab, to be appended after the node `parent`."""
         self._own_offers[tab] = m.Submit(self.item, tab, parent, tuple(batches)), None
 
     def move_cursor(self, tab: bytes, place: str) -> None:
@@ -116,6 +123,7 @@ class LiveSession:
                     peer.cursor_counts[message.tab] = message.count
 
     def advance(self, now: float) -> list[tuple[DeviceId, m.Message]]:
+        """Update the route, process the offers, and return the messages to send with their recipients."""
         self._choose_route()
         offers, self._offers_to_forward = [*self._offers_to_forward, *self._due_own_offers(now)], []
         self.suspect = (
@@ -152,7 +160,7 @@ class LiveSession:
             self._own_offers = {tab: (offer, None) for tab, (offer, _) in self._own_offers.items()}
 
     def _due_own_offers(self, now: float) -> Iterator[m.Submit]:
-        """Yield the offers to send. An outdated one goes once, to take its place in the host's queue."""
+        """Yield the offers to send. An outdated offer is sent once, to reserve a turn in the host's queue."""
         for tab, (offer, retry_at) in list(self._own_offers.items()):
             if retry_at is None or (retry_at <= now and self._is_offer_open(offer)):
                 self._own_offers[tab] = offer, now + RETRY_SECONDS
@@ -170,6 +178,7 @@ class LiveSession:
         return not offer.batches[0].is_in(tree.clock) and tree.has_room(offer.batches)
 
     def _updates_for(self, device: DeviceId, peer: _Peer) -> Iterator[m.Message]:
+        """Yield the messages that bring a peer up to date: route, summary, steps and cursors."""
         if peer.sent_route != self.route:
             peer.sent_route = self.route
             yield self.route

@@ -1,7 +1,8 @@
-"""A shared draft as a tree of batches. Two copies merge by their union, and the longest branch is the line.
+"""A shared draft as a tree of batches. Its longest branch is the *line*, which editors show.
 
-So a takeover, two people who open a page at once, and a healed split are one case: the tree has a branch
-beside its line. Editors carry that branch's batches over, and no branch takes a batch twice.
+Two copies merge by their union. So a change of host, two people who open a page at once, and a healed split
+are one case: the tree has a branch beside its line. Editors rebase that branch's batches onto the line, and
+no branch takes a batch twice.
 """
 
 from __future__ import annotations
@@ -23,14 +24,16 @@ from pkn_protocol.live.batches import (
 from pkn_protocol.records.ids import AuthorId
 
 MAX_TREE_BYTES = 24 * 1024 * 1024
-"""Size of a tree: some 80,000 keys, or five people who type for an hour without a pause."""
+"""Size limit of a tree: some 80,000 keystrokes, or five people who type for an hour without a pause."""
 MAX_TIPS = 256
 MAX_TABS = 4096
 _NODE_OVERHEAD_BYTES = 200
-"""The cost of a batch beside its steps."""
+"""The bytes that each batch counts in addition to its steps."""
 
 
 class Node(NamedTuple):
+    """A batch at its position in the tree."""
+
     parent: bytes
     batch: Batch
     depth: int
@@ -39,10 +42,12 @@ class Node(NamedTuple):
 
 
 Run = tuple[bytes, tuple[Batch, ...]]
-"""A name, and batches that follow it one after another."""
+"""The name of a parent node, and a chain of batches that follow it."""
 
 
 class StepTree:
+    """The batches of one shared draft, as a tree below its start. Nodes are named by their hashes."""
+
     def __init__(self, start: DraftStart) -> None:
         self.start = start
         self.key = start.key()
@@ -50,8 +55,9 @@ class StepTree:
         self.order: list[bytes] = []
         """The names of all nodes, each after its parent."""
         self.line: list[bytes] = []
+        """The names of the nodes on the longest branch, oldest first."""
         self.authors: dict[bytes, AuthorId] = {}
-        """The person at each tab."""
+        """The author of each tab."""
         self.size = 0
         self.visited_nodes = 0
         """The nodes that were visited in search of branches. It measures the work that a peer causes."""
@@ -59,10 +65,12 @@ class StepTree:
 
     @property
     def rank(self) -> tuple[int, bytes]:
+        """The value by which two drafts are compared. The greater one wins."""
         return self.start.time, self.key
 
     @property
     def head(self) -> bytes:
+        """The name of the line's last node, or the start's key if the tree is empty."""
         return self.line[-1] if self.line else self.key
 
     @property
@@ -76,10 +84,14 @@ class StepTree:
         return sum(map(len, self._tip_clocks.values()))
 
     def merged_clock(self) -> Clock:
+        """Return the clock that includes the batches of all branches."""
         return merge_clocks(self._tip_clocks.values())
 
     def author_of_tab(self, tab: bytes) -> AuthorId | None:
-        """Find the person who typed a tab's batches. The tab of the key only reads the start anew."""
+        """Return the person who typed a tab's batches, or None.
+
+        The tab that is named after the draft's key has no author: its batches only parse the start again.
+        """
         return None if self.key.startswith(tab) else self.authors.get(tab)
 
     def has_node(self, name: bytes) -> bool:
@@ -90,7 +102,10 @@ class StepTree:
         return fits_size and len(self.clock) + len({batch.tab for batch in batches}) <= MAX_TABS
 
     def add(self, parent: bytes, batches: Iterable[Batch], source: bytes | None = None) -> None:
-        """Add a run, up to the first batch that its branch has already or that finds no room."""
+        """Add a chain of batches after `parent`, if that node is known.
+
+        Stop at the first batch that its branch already has, or that exceeds a limit.
+        """
         for batch in batches if self.has_node(parent) else ():
             name = batch.name(parent)
             if name not in self.nodes and not self._add_node(name, parent, batch, source):
@@ -121,7 +136,7 @@ class StepTree:
         return [self.nodes[name].batch for name in names]
 
     def find_fork(self, name: bytes) -> tuple[int, list[bytes]]:
-        """Count the batches that a node's branch shares with the line, and list the others."""
+        """Return how many nodes the branch to `name` shares with the line, and the names of the rest."""
         names = []
         while (node := self.nodes.get(name)) and self.line[node.depth - 1 : node.depth] != [name]:
             names.append(name)
@@ -130,6 +145,7 @@ class StepTree:
         return node.depth if node else 0, names[::-1]
 
     def branch(self, name: bytes) -> list[bytes]:
+        """List the names of the nodes from the start to the node `name`."""
         shared_count, names = self.find_fork(name)
         self.visited_nodes += shared_count
         return self.line[:shared_count] + names
@@ -142,12 +158,16 @@ class StepTree:
         )
 
     def summary(self) -> tuple[bytes, ...]:
-        """Name the tips, and ever fewer nodes down the line. A peer leaves out all that leads to these."""
+        """Return the names that tell a peer which nodes this tree has.
+
+        These are the tips, and nodes of the line at doubling distances. The peer need not send these or their
+        ancestors.
+        """
         earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
         return tuple(dict.fromkeys((*self._tip_clocks, *earlier)))[:MAX_SUMMARY_NAMES]
 
     def nodes_missing_from(self, peer_names: Iterable[bytes]) -> list[bytes]:
-        """List the nodes that lead to none of these."""
+        """List the nodes that a peer lacks: all but `peer_names` and their ancestors."""
         known = set()
         for name in peer_names:
             while name in self.nodes and name not in known:

@@ -1,4 +1,7 @@
-"""The host's queue of offers. A refused tab is next, or near colleagues would starve a distant one."""
+"""The host's queue of offers.
+
+A tab whose offer was refused keeps its turn, or nearby colleagues would starve a distant one.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,8 @@ _MAX_WAITING_TABS = 128
 
 
 class OfferQueue:
+    """The offers that wait at the host, one for each tab, served in turn."""
+
     def __init__(self) -> None:
         self.waiting: dict[bytes, m.Submit] = {}
         """Each tab's last offer, in the order of their turns."""

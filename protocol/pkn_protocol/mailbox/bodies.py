@@ -37,13 +37,16 @@ from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
 MAX_PACK_ERASURES = 131_072
-"""Erased records that one pack names. The largest merge has fewer."""
+"""Limit on the erased records that one pack names. The largest merge has fewer."""
 FINAL_STATES = (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL)
 
 
 @value_class
 class Letter:
-    """A letter or notice. `changes` begins with their signers' `device` records."""
+    """The body of a letter or notice: the membership changes of a circle, and records about its people.
+
+    `changes` begins with their signers' `device` records.
+    """
 
     circle: str
     changes: Sequence[bytes]
@@ -52,22 +55,25 @@ class Letter:
 
 @value_class
 class Pack:
-    """Sealed records, each with its payload's only block or with nothing."""
+    """The body of a pack: a batch of sealed records, each with its payload's only block or empty bytes."""
 
     records: Sequence[tuple[bytes, bytes]]
     erasures: Mapping[Cid, Cid]
-    """Erased records, each with the change of the key that sealed its erasure."""
+    """The ids of erased records, each with the id of the key change whose key sealed its erasure."""
 
 
 @value_class
 class MailboxReceipt:
+    """The body of a receipt: one device's report of what it has read, refused or found damaged."""
+
     seen_packs: tuple[str, ...] = ()
+    """Names of other people's packs that the signer has stored completely."""
     refused_removers: tuple[AuthorId, ...] = ()
-    """The people whose removals the signer does not take."""
+    """The people whose removals of members the signer has refused."""
     given_up_seats: tuple[Cid, ...] = ()
     """The seats that the signer gives up."""
     last_packs: tuple[str, ...] = ()
-    """A leaver's packs, which an admin reads first."""
+    """The unconfirmed packs of a signer who leaves. An admin reads them before removing that member."""
     damaged_files: tuple[str, ...] = ()
     """The files that the signer asks their holders to post again."""
     agent: str | None = None
@@ -76,6 +82,8 @@ class MailboxReceipt:
 
 @value_class
 class Knock:
+    """A guest's request to join, with the proof that the guest holds an invitation link."""
+
     name: str
     proof: bytes
     device_record: bytes
@@ -83,13 +91,15 @@ class Knock:
 
 @value_class
 class Refusal:
+    """An admin's final rejection of a join request. `knock` is the file name of that request."""
+
     circle: str
     knock: str
     state: JoinState
 
 
 MessageBody: TypeAlias = MailboxReceipt | Knock | Refusal
-"""A body that opens with its cover."""
+"""A body that needs no other key than its cover's secret."""
 
 
 def seal_letter(
@@ -100,7 +110,10 @@ def seal_letter(
     signer: FileSigner,
     seed: bytes,
 ) -> bytes:
-    """Write a letter or notice. `keys` has the secrets for each recipient's public key."""
+    """Return the encrypted file of a letter or notice.
+
+    `keys` maps each recipient's public key to the secrets that it gets.
+    """
     rings = {
         recipient: b"".join(cid + secret for cid, secret in sorted(ring.items()))
         for recipient, ring in keys.items()
@@ -163,6 +176,7 @@ def write_message(message: MessageBody) -> bytes:
 
 
 def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> MessageBody:
+    """Decode the body of a receipt, refusal or knock. A knock's proof is verified too."""
     with errors_as_bad_file():
         [fields] = map(read_fields, body[:1])
         if kind is FileKind.RECEIPT:

@@ -1,4 +1,4 @@
-"""A machine's notes on the files of a mailbox, by which it fetches each file once."""
+"""A machine's index of the files in a mailbox, which lets it fetch each file only once."""
 
 from __future__ import annotations
 
@@ -15,15 +15,20 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 DAY_MS = 24 * HOUR_MS
 REPOST_DELAY_MS = 10 * MINUTE_MS
-"""First wait for a missing file: a sync client may carry a deletion before the file that replaces it."""
+"""Initial wait before a missing file counts as lost.
+
+A sync client may deliver a deletion before the file that replaces it.
+"""
 
 
 class FileStatus(IntEnum):
+    """The result of this machine's attempts to read a file."""
+
     UNREAD = 0
     DAMAGED = 1
     """Its bytes do not fit its name, perhaps because it is still being written."""
     RUINED = 2
-    """It was damaged for an hour, with the same size. Another machine's copy may be whole."""
+    """Damaged for an hour without a change of size. Another machine's copy may be intact."""
     FOREIGN = 3
     """Too large, invalid, or of a later version. It is never read again."""
     LOCKED = 4
@@ -33,44 +38,44 @@ class FileStatus(IntEnum):
 
 @value_class
 class PackContents:
-    """The records of a pack, but for expired ones.
-
-    `with_payload` are those that have their payload with them.
-    """
+    """The ids of a pack's records, except expired ones. `with_payload` are those whose payload it has too."""
 
     epoch: bytes = b""
     records: frozenset[Cid] = frozenset()
     with_payload: frozenset[Cid] = frozenset()
     named_erasures: Mapping[Cid, Cid] = field(default_factory=dict)
+    """The erased records that the pack itself names, as in `Pack`."""
     erased: Mapping[Cid, Cid] = field(default_factory=dict)
-    """Those that the store refuses as erased, each with the change of the key that sealed the erasure."""
+    """Its records that the store refuses as erased, each with the key change that sealed the erasure."""
     erased_parts: tuple[str, ...] = ()
 
 
 @value_class
 class CatalogueEntry:
-    """One file. Times are this machine's, in ms since 1970, and 0 stands for never."""
+    """This machine's knowledge of one file. Times are by its own clock, in ms since 1970; 0 means never."""
 
     name: str
     kind: FileKind
     size: int
     found: int
+    """When the file was first listed. After damage, when that damage was first noticed."""
     status: FileStatus = FileStatus.UNREAD
     failed: int = 0
+    """When the last attempt to read the file failed."""
     checked: int = 0
     missing_since: int = 0
     void_since: int = 0
     is_taken: bool = False
-    """Whether a letter has given all that it has."""
+    """Whether all changes, keys and records of a letter have been stored."""
     basis: bytes = b""
-    """A hash of the circumstances of the last reading. Reading again is useless until they change."""
+    """A hash of the local state at the last reading. Reading again is useless until that state changes."""
     lock: LockMarks | None = None
     cover: Cover | None = None
     contents: PackContents = field(default_factory=PackContents)
     message: MessageBody | None = None
 
     def may_fetch(self, now: int) -> bool:
-        """Tell whether a fetch may be tried. The pauses after failures double."""
+        """Tell whether a fetch may be tried now. The backoff doubles after each failure."""
         # Only a part is posted again under the same name.
         max_backoff = (
             DAY_MS if self.status is FileStatus.RUINED and self.kind is not FileKind.PART else HOUR_MS
@@ -80,13 +85,14 @@ class CatalogueEntry:
         return not (self.missing_since or is_backing_off or self.status is FileStatus.FOREIGN)
 
     def as_damaged(self, now: int) -> CatalogueEntry:
+        """Return a fresh entry that marks the file as damaged, or as ruined after an hour of that."""
         since = self.found if self.status in (FileStatus.DAMAGED, FileStatus.RUINED) else now
         status = FileStatus.RUINED if now - since >= HOUR_MS else FileStatus.DAMAGED
         return CatalogueEntry(self.name, self.kind, self.size, since, status, failed=now)
 
 
 class Catalogue:
-    """The entries of one mailbox. `changed` names those that the caller has yet to save or delete."""
+    """The entries of one mailbox by file name. `changed` names those that the caller must save or delete."""
 
     def __init__(self, entries: Iterable[CatalogueEntry] = ()) -> None:
         self.entries = {entry.name: entry for entry in entries}
@@ -103,7 +109,10 @@ class Catalogue:
         self.changed.add(name)
 
     def apply_listing(self, sizes: Mapping[str, int], now: int) -> list[CatalogueEntry]:
-        """Follow a listing, and return the entries of the files that are lost. Other names are ignored."""
+        """Update the entries from a listing of names and sizes, and return the entries of lost files.
+
+        Names that are not those of mailbox files are ignored.
+        """
         self._loss_count *= is_within(self._last_loss_at, 2 * DAY_MS, now)
         wait, lost = min(REPOST_DELAY_MS << self._loss_count, DAY_MS), []
         replaced = {name for entry in self.entries.values() if entry.cover for name in entry.cover.replaces}
@@ -132,7 +141,7 @@ class Catalogue:
 
 
 def is_within(since: int, duration: int, now: int) -> bool:
-    """Tell whether a wait lasts. A clock that was set back ends it."""
+    """Tell whether `now` is within `duration` after `since`. A clock that was set back ends the wait."""
     return 0 <= now - since < duration
 
 

@@ -23,14 +23,14 @@ from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
 MAX_FILE_BYTES = 32 * 1024 * 1024
-"""Room for a letter with a full log. A larger file is never read."""
+"""Size limit of a file, with room for a letter with a full log. A larger file is never read."""
 MAX_FILE_NAMES = 4096
-"""Files in one list of names."""
+"""Limit on the file names in one list."""
 MAX_NAME_BYTES = 48
 _MAGIC = b"pkn mailbox 1\n"
 _SIGNING_CONTEXT = b"pkn mailbox cover 1"
 _MAX_FIELDS_BYTES = 1024 * 1024
-"""Of one CBOR map. All that is longer lies in frames, which cannot unfold in memory."""
+"""Size limit of one CBOR map. Longer data lies in frames, which cannot expand in memory."""
 _MARK_BYTES = 8
 _SLOT_BYTES = CID_BYTES + 2 * KEY_BYTES + SEAL_BYTES
 _MAX_SLOTS = 16_384
@@ -58,7 +58,10 @@ class BadFile(ValueError):
 
 @value_class
 class LockMarks:
-    """The marks by which a reader finds a file's secrets: that of the cover, then those of a pack's body."""
+    """Short hashes (marks) in a file's header, by which a reader tells which of its secrets open the file.
+
+    The first mark is for the cover's secret. The others are for the secrets of a pack's body.
+    """
 
     nonce: bytes
     marks: tuple[bytes, ...]
@@ -68,16 +71,21 @@ class LockMarks:
         return LockMarks(nonce, tuple(_secret_mark(nonce, secret) for secret in secrets))
 
     def find_cover_secret(self, secrets: Iterable[bytes]) -> bytes | None:
+        """Return the one of `secrets` that opens the cover, or None."""
         return next((secret for secret in secrets if _secret_mark(self.nonce, secret) == self.marks[0]), None)
 
     def find_body_secrets(self, secrets: Iterable[bytes]) -> list[bytes] | None:
+        """Return those of `secrets` that open the body, in order, or None if any is missing."""
         by_mark = {_secret_mark(self.nonce, secret): secret for secret in secrets}
         return [by_mark[mark] for mark in self.marks[1:]] if by_mark.keys() >= set(self.marks[1:]) else None
 
 
 @value_class
 class Cover:
-    """The signed facts about a file. `secret` opens it: the log's first change, or a link's public key."""
+    """The signed metadata of a file.
+
+    `secret` decrypts it, and is the id of the log's first change, or a link's public key.
+    """
 
     secret: bytes
     author: AuthorId
@@ -100,17 +108,20 @@ class KeySlot:
 
 @value_class
 class FileSigner:
+    """A device's signing key, and the `device` record that ties it to its author."""
+
     key: SigningKey
     device_record: bytes
 
 
 def parse_file_kind(name: str) -> FileKind | None:
-    """Tell a file's kind by its name; None for other programs' files and conflict copies."""
+    """Return the kind that a file name states, or None for other programs' files and conflict copies."""
     match = _FILE_NAME.fullmatch(name)
     return FileKind(match[1]) if match else None
 
 
 def make_file_name(kind: FileKind, data: bytes) -> str:
+    """Return the name for a file: its kind, and a hash of `data`."""
     return f"{kind}-{sha256(data).hexdigest()[:32]}.pkn"
 
 
@@ -124,7 +135,10 @@ def seal_file(
     secrets: Sequence[bytes] = (),
     ring_keys: Mapping[bytes, bytes] | None = None,
 ) -> bytes:
-    """Write a file from 32 random bytes. A pack has `secrets`, and a letter a ring key for each recipient."""
+    """Encrypt and sign a file, and return its bytes. `seed` is 32 random bytes.
+
+    A pack needs `secrets`, and a letter needs `ring_keys`, with one key for each recipient.
+    """
     ephemeral = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
     nonce, slots = ephemeral.public, b""
     body_key = derive_key(b"body", nonce, cover.secret, *secrets)
@@ -149,7 +163,7 @@ def seal_file(
 
 
 class SealedFile:
-    """A file that is being opened. The constructor and all methods raise BadFile, and nothing else."""
+    """An encrypted file, opened step by step. The constructor and all methods raise only BadFile."""
 
     def __init__(self, kind: FileKind, data: bytes) -> None:
         if not data.startswith(_MAGIC) or len(data) > MAX_FILE_BYTES:
@@ -164,6 +178,7 @@ class SealedFile:
         self._slots = split_evenly(slots, _SLOT_BYTES, _MAX_SLOTS)
 
     def open_slot(self, keys: Iterable[Ed25519Key]) -> KeySlot | None:
+        """Decrypt the slot that is addressed to one of `keys`. Return None if there is none."""
         for key in keys:
             slot_key = derive_key(b"slot", self.lock.nonce, key.public, key.agree(self.lock.nonce))
             for slot in self._slots:
@@ -175,7 +190,7 @@ class SealedFile:
         return None
 
     def open_cover(self, secret: bytes) -> Cover:
-        """Verify the signature, which covers all of the file."""
+        """Decrypt the cover and verify its signature, which protects the whole file."""
         plaintext = unseal(derive_key(b"cover", self.lock.nonce, secret), self._cover)
         signature, encoded_fields = plaintext[:SIGNATURE_BYTES], plaintext[SIGNATURE_BYTES:]
         with errors_as_bad_file():
@@ -203,7 +218,7 @@ class SealedFile:
 
 
 def verify_device_record(block: bytes) -> tuple[AuthorId, DeviceId]:
-    """Verify a `device` record. Raises ValueError."""
+    """Verify a `device` record, and return its author and device. Raises ValueError."""
     record = decode_record(block)
     verify_record(record)
     if not isinstance(record.body, Device) or not record.understood:
@@ -212,6 +227,7 @@ def verify_device_record(block: bytes) -> tuple[AuthorId, DeviceId]:
 
 
 def derive_key(label: bytes, *parts: bytes) -> bytes:
+    """Hash a label and some values into 32 bytes, for use as a key or digest."""
     return blake2b(join_frames([label, *parts]), digest_size=KEY_BYTES, person=b"pkn mailbox key1").digest()
 
 
@@ -225,6 +241,7 @@ def unseal(key: bytes, box: bytes, associated: bytes = b"") -> bytes:
 
 
 def join_frames(frames: Iterable[bytes]) -> bytes:
+    """Concatenate byte strings, each after its length."""
     return b"".join(part for frame in frames for part in (len(frame).to_bytes(_LENGTH_BYTES), frame))
 
 
@@ -240,6 +257,7 @@ def split_frames(data: bytes, limit: int = 65_536, *, start: int = 0) -> list[by
 
 
 def split_evenly(data: bytes, size: int, limit: int) -> list[bytes]:
+    """Split data into at most `limit` pieces of exactly `size` bytes. Raises BadFile."""
     if len(data) % size or len(data) > size * limit:
         raise BadFile("an entry is cut off, or there are too many")
     return [data[offset : offset + size] for offset in range(0, len(data), size)]

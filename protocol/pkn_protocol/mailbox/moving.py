@@ -16,7 +16,10 @@ def is_place_abandoned(
     confirmed_move: Cid | None,
     device: DeviceId | None = None,
 ) -> bool:
-    """Tell whether the team has moved away from a place. It was current after the move `confirmed_move`."""
+    """Tell whether the team has moved its mailbox away from the place that has `entries`.
+
+    `confirmed_move` is the move after which the place was known to be current.
+    """
     if team.last_mailbox_move in (None, confirmed_move):
         return False
     later_letters = _letters_after_move(team, entries)
@@ -30,9 +33,9 @@ def is_place_abandoned(
 
 
 def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed_update: Cid | None) -> bool:
-    """Tell whether a place is that of the admin who last updated the mailbox.
+    """Tell whether the admin who last updated the mailbox uses the place that has `entries`.
 
-    It was after `confirmed_update`.
+    `confirmed_update` is the update for which that was already confirmed.
     """
     if (update := team.mailbox_update) is None or update == confirmed_update:
         return True
@@ -51,11 +54,13 @@ def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set
 
 
 def has_move_notice(team: Team, entries: Collection[CatalogueEntry]) -> bool:
+    """Tell whether a place has an admin's notice of the mailbox's last move."""
     notices = (entry.cover for entry in entries if entry.kind is FileKind.NOTICE and entry.cover)
     return any(cover.heads == (team.last_mailbox_move,) and cover.author in team.admins for cover in notices)
 
 
 def members_who_followed(team: Team, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
+    """Return the members who have written a letter in this place since the last move."""
     return {cover.author for cover in _letters_after_move(team, entries)}
 
 

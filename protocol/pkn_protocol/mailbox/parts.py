@@ -1,4 +1,4 @@
-"""Payloads of several blocks, which lie beside the packs in parts (SPEC, Mailbox, Parts)."""
+"""Parts: the files of a mailbox that carry payloads of several blocks (SPEC, Mailbox, Parts)."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import chunk_count, stored_size
 
 MAX_PAYLOAD_BYTES = 100 * 1024 * 1024
-"""Larger payloads would fill the storage, and travel over connections."""
+"""Size limit of a payload in a mailbox. Larger ones would fill the storage, so they go over connections."""
 BLOCKS_PER_PART = 8
-"""A part stays in memory, and an upload that breaks repeats only one."""
+"""Few enough that a part fits into memory, and that a broken upload repeats only one part."""
 
 
 def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
-    """Name a payload's parts. There are none if it fits into a pack, or is too large."""
+    """Return the file names of a payload's parts. There are none if it fits into a pack, or is too large."""
     chunks = chunk_count(stored_size(payload.size, sealed=payload.key is not None))
     if chunks == 1 or payload.size > MAX_PAYLOAD_BYTES:
         return ()

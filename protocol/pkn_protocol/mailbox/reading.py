@@ -1,4 +1,4 @@
-"""The files that a round fetches, and the order in which it believes letters (SPEC, Mailbox, A round)."""
+"""The files that a round fetches, and the order in which it applies letters (SPEC, Mailbox, A round)."""
 
 from __future__ import annotations
 
@@ -20,27 +20,36 @@ LETTER_KINDS = (FileKind.LETTER, FileKind.NOTICE)
 
 
 class OpenLetter(Protocol):
+    """A decrypted letter or notice."""
+
     @property
     def entry(self) -> CatalogueEntry: ...
     @property
     def cover(self) -> Cover: ...
     @property
     def changes(self) -> Collection[Change]:
-        """Its verified changes. Those that are held may be left out."""
+        """The letter's verified changes. Changes that are already stored may be left out."""
 
 
 L = TypeVar("L", bound=OpenLetter)
 
 
 class LetterOrder(NamedTuple, Generic[L]):
-    """Letters in their order. Those of one group are judged by the same log."""
+    """Groups of letters, in the order in which to apply them.
+
+    All letters of one group are checked against the same log. If `waits_until` is set, none is applied before
+    that time.
+    """
 
     groups: list[list[L]]
     waits_until: int = 0
 
 
 def cover_secrets(teams: Iterable[Team]) -> set[bytes]:
-    """Find the first changes and the links. A founder's two devices may each have begun the log."""
+    """Return the secrets that open the covers of these teams: ids of first changes, and keys of links.
+
+    A founder's two devices may each have begun the log.
+    """
     secrets: set[bytes] = set()
     for team in teams:
         secrets.update(team.links, (change.id for change in team.log.changes if change.seat is None))
@@ -54,7 +63,7 @@ def files_to_open(
     body_keys: Collection[bytes],
     now: int,
 ) -> list[CatalogueEntry]:
-    """List the new files, and those that these secrets open further than before."""
+    """List the new files, and the locked files that these secrets open further than before."""
 
     def can_open(entry: CatalogueEntry) -> bool:
         if entry.status is not FileStatus.LOCKED or entry.lock is None:
@@ -68,7 +77,10 @@ def files_to_open(
 
 
 def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int) -> list[CatalogueEntry]:
-    """List the own files that are read again each day: no receipt passes between a guest and members."""
+    """List this device's letters, notices, knocks and refusals that are due for their daily check.
+
+    No receipt would report damage to them, since no receipts pass between a guest and members.
+    """
     kinds = (*LETTER_KINDS, FileKind.KNOCK, FileKind.REFUSAL)
     own_entries = [
         entry for entry in entries if entry.kind in kinds and entry.cover and entry.cover.device == device
@@ -83,13 +95,14 @@ def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int
 
 
 def letter_state_hash(teams: Iterable[Team]) -> bytes:
+    """Hash the heads of the teams' logs. A letter is worth reading again only when this hash changes."""
     return derive_key(b"logs", *sorted(head for team in teams for head in team.log.heads))
 
 
 def letters_to_reread(
     entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
 ) -> list[CatalogueEntry]:
-    """List the open letters that may give more, now that a log has changed (rule 1)."""
+    """List the open letters of which more may be accepted, now that a log has changed (rule 1)."""
     state_hash = letter_state_hash(teams)
 
     def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
@@ -110,7 +123,7 @@ def letters_to_reread(
 
 
 def is_letter_applied(local_state: MailboxLocalState, cover: Cover, keys: Iterable[bytes]) -> bool:
-    """Tell, after its judgement, whether a letter's changes, keys and records were all taken."""
+    """Tell whether all changes, keys and records of a letter were accepted when it was applied."""
     is_stored = all(head in local_state.team.log for head in cover.heads) and set(
         local_state.team.epochs.values()
     ).issuperset(keys)
@@ -118,7 +131,7 @@ def is_letter_applied(local_state: MailboxLocalState, cover: Cover, keys: Iterab
 
 
 def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> LetterOrder[L]:
-    """Put the doubtful letters of one log last (rule 2)."""
+    """Order the letters of one log: ordinary, then disputed, then those of lost devices (rule 2)."""
     new_changes = {
         change.id: change for letter in letters for change in letter.changes if change.id not in stored_log
     }
@@ -150,7 +163,10 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
 
 
 def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:
-    """Tell whether a pack's records go to the store (rule 3). Others are only searched for erased ones."""
+    """Tell whether a pack's records may be stored (rule 3).
+
+    Other packs are only searched for erased records.
+    """
     return (
         local_state.is_member
         and local_state.is_participating
@@ -159,13 +175,14 @@ def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:
 
 
 def pack_state_hash(local_state: MailboxLocalState, cover: Cover, missing: Collection[Cid]) -> bytes:
+    """Hash the state that decides on a pack's missing records. A retry is useless until it changes."""
     return derive_key(
         b"pack", local_state.state_hash, bytes([may_store_pack(local_state, cover)]), *sorted(missing)
     )
 
 
 def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
-    """List the packs with records that are not held, and about which the store may now say more."""
+    """List the packs with missing records that the store may now judge differently."""
     local_state, current = snapshot.local_state, {pack.name for pack in snapshot.packs}
     # A replaced pack is the last trace of its erased records' parts.
     packs = [
@@ -212,7 +229,7 @@ def locked_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the packs of removed devices with records that are not held. Nobody may accept those."""
+    """List the packs of removed devices with records that are not stored. No admin may accept those."""
     return [
         pack
         for pack in snapshot.packs
@@ -222,7 +239,7 @@ def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
-    """List the records whose missing payload lies whole in the mailbox."""
+    """List the records whose payload is missing locally, and has all its parts in the mailbox."""
     local_state, entries = snapshot.local_state, snapshot.entries
     return [
         cid
@@ -239,6 +256,7 @@ def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
 def _removal_wait_end(
     team: Team, removals: Mapping[Change, Remove], letters: Sequence[OpenLetter], now: int
 ) -> int:
+    """Return the time until which new removals of admins must wait, or 0 if none waits."""
     first_seen = [
         min(letter.entry.found for letter in letters if removal in letter.changes)
         for removal, act in removals.items()
@@ -255,7 +273,7 @@ def _removal_wait_end(
 
 
 def _claimed_seats(merged: ChangeLog, cover: Cover) -> set[Cid]:
-    """Find the seats that a signer has by their own letter."""
+    """Return the seats that a letter's signer has according to that letter."""
     seats = merged.all_seats(cover.author)
     if len(seats) != len(merged.seats(cover.author)):
         seats = (

@@ -1,4 +1,4 @@
-"""Receipts, knocks and leaving, and all that files prove about other members (SPEC, Mailbox, rule 9)."""
+"""Receipts, knocks and leaving, and what files prove about other members (SPEC, Mailbox, rule 9)."""
 
 from __future__ import annotations
 
@@ -15,9 +15,13 @@ from pkn_protocol.teams.team import Team
 
 
 def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
-    """Keep one receipt for this device. It is written again each day, and when it has news."""
+    """Return this device's new receipt with its cover, or None if none is due.
+
+    Each device keeps one receipt. It is written again each day, and when it has news.
+    """
     local_state = snapshot.local_state
-    # Also while somebody is due: an admin's machine removes them only after a comparison.
+    # A receipt is written even while a member is due for removal: an admin's machine removes them only after
+    # a comparison.
     if (
         not local_state.is_member
         or snapshot.halted_by
@@ -52,7 +56,7 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
     ]
     if len(own_receipts) == 1:
         [(file, previous)] = own_receipts
-        # A leaver's daily receipt would begin the admin's wait anew.
+        # A leaver's daily receipt would restart the admin's wait.
         is_fresh = file.name not in snapshot.reported_damaged and (
             given_up_seats or is_within(file.cover.time, DAY_MS, local_state.now)
         )
@@ -76,7 +80,7 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
 
 
 def other_members_files(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the sound files of other people."""
+    """List the files that other present members signed, with devices that are not removed."""
     return [
         file
         for file in snapshot.files.values()
@@ -85,7 +89,7 @@ def other_members_files(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def last_heard_times(files: Iterable[SignedFile]) -> dict[tuple[AuthorId, DeviceId], int]:
-    """Find each signer's latest time. A file dated ahead counts from the moment at which it was found."""
+    """Return the time of each signer's latest file. A file dated ahead counts from when it was found."""
     times = sorted(
         (min(file.cover.time, file.entry.found), file.cover.author, file.cover.device) for file in files
     )
@@ -99,7 +103,7 @@ def agents_by_device(snapshot: MailboxSnapshot) -> dict[DeviceId, str]:
 
 
 def log_comparison_times(snapshot: MailboxSnapshot) -> dict[tuple[AuthorId, DeviceId], int]:
-    """Find the times at which other members' devices had no change that this machine lacks."""
+    """Return the latest time at which each device of another member had no change that this machine lacks."""
     files = [file for file in other_members_files(snapshot) if file.entry.kind is not FileKind.NOTICE]
     devices_ahead = {file.cover.device for file in files if not snapshot.knows_heads(file)}
     return last_heard_times(file for file in files if file.cover.device not in devices_ahead)
@@ -120,7 +124,7 @@ def own_posted_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 
 def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
-    """Find the user's records that another person has taken or posted, with their payloads."""
+    """Find the user's records that another person has stored or posted, with their payloads."""
     me, records = snapshot.local_state.me, snapshot.local_state.stored_records
     seen = {
         name for file, receipt in snapshot.receipts if file.cover.author != me for name in receipt.seen_packs
@@ -142,7 +146,7 @@ def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 
 def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
-    """Tell of each other person whether their latest receipt refuses the user's removals."""
+    """Map each other person to whether their latest receipt refuses the user's removals."""
     me, files = (
         snapshot.local_state.me,
         sorted(snapshot.current_files(FileKind.RECEIPT), key=lambda file: file.cover.time),
@@ -158,7 +162,10 @@ def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
 
 
 def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
-    """List the members whom this admin lets leave now. Their last packs get a day to arrive."""
+    """List the members who asked to leave, and whom this admin may remove now.
+
+    Their last packs get a day to arrive.
+    """
     local_state = snapshot.local_state
     if not _can_act_as_admin(snapshot):
         return []
@@ -213,7 +220,7 @@ def is_recently_expired(team: Team, link: bytes, now: int) -> bool:
 
 
 def own_knocks(entries: Iterable[CatalogueEntry], link: bytes, device: DeviceId) -> set[str]:
-    """Name a guest's knocks. A guest without any knocks again."""
+    """Return the file names of a guest's knocks for a link. A guest without any knocks again."""
     return {
         entry.name
         for entry in entries
@@ -230,7 +237,7 @@ def has_lost_letter(
     lost: Iterable[CatalogueEntry],
     listed: Iterable[CatalogueEntry],
 ) -> bool:
-    """Tell whether a listing has lost the last of a device's letters that had a removal."""
+    """Tell whether all of a device's letters that carried `removal` have disappeared with this listing."""
 
     def has_removal(entry: CatalogueEntry) -> bool:
         cover = entry.cover

@@ -1,4 +1,4 @@
-"""The files of one circle as one machine judges them. The rules of a round read nothing else."""
+"""A snapshot of one circle's mailbox files and of the local state. The rules of a round read nothing else."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from pkn_protocol.values import value_class
 
 
 class LocalRecord(NamedTuple):
-    """A held sealed record. `size` counts its bytes in a pack."""
+    """A sealed record that this machine stores. `size` counts its bytes in a pack."""
 
     epoch: bytes
     size: int
     is_own: bool
     has_payload: bool | None = None
-    """Whether its payload is held; None if it has none."""
+    """Whether its payload is stored; None if the record has no payload."""
     parts: tuple[str, ...] | None = None
     """The parts of a payload that is too large for a pack."""
 
@@ -39,16 +39,19 @@ class MailboxLocalState:
     devices: Mapping[AuthorId, Collection[DeviceId]] = field(default_factory=dict)
     removed_devices: Collection[tuple[AuthorId, DeviceId]] = ()
     due_for_removal: Collection[AuthorId] = ()
+    """The members of a section who must be removed from it, as after leaving its team."""
     change_arrivals: Mapping[Cid, int] = field(default_factory=dict)
+    """The time at which each change of the log arrived."""
     letter_records: tuple[Cid, ...] = ()
     """The `device` records, device retractions and profiles for its letter."""
     refused_removers: tuple[AuthorId, ...] = ()
     state_hash: bytes = b""
-    """Changes whenever the store may judge a record differently."""
+    """A hash that changes whenever the store may judge a record differently."""
     is_participating: bool = True
     """False if the user has left, or has not joined yet."""
     is_leaving: bool = False
     is_paused: bool = False
+    """Whether this device is paused after a restore. It then replaces no pack."""
     without_keys: Collection[AuthorId] = ()
     """The members who get no key during the pause."""
 
@@ -56,6 +59,7 @@ class MailboxLocalState:
         return (author, device) in self.team.log.lost or (author, device) in self.removed_devices
 
     def is_member_device(self, author: AuthorId, device: DeviceId) -> bool:
+        """Tell whether an author is a member who is not due for removal, and the device is not removed."""
         return (
             author in self.team.people
             and author not in self.due_for_removal
@@ -69,6 +73,7 @@ class MailboxLocalState:
     def make_cover(
         self, replaces: tuple[str, ...] = (), heads: Collection[Cid] = (), digest: bytes = b""
     ) -> Cover:
+        """Return the cover for a new file of this device. `heads` defaults to the log's heads."""
         log = self.team.log
         cover_heads = tuple(sorted(heads or log.heads))
         first_change = log.between((), cover_heads)[0] if heads else log.changes[0]
@@ -76,7 +81,11 @@ class MailboxLocalState:
 
 
 class SignedFile(NamedTuple):
-    """An entry whose cover is open."""
+    """A file whose cover has been decrypted and verified.
+
+    It is *sound* while its signer is a member who is not due for removal, and its device is not removed.
+    Otherwise it is *void*.
+    """
 
     name: str
     entry: CatalogueEntry
@@ -85,7 +94,10 @@ class SignedFile(NamedTuple):
 
 
 class MailboxSnapshot:
-    """A snapshot. Missing packs count as present while the catalogue waits for them."""
+    """The files of one circle's mailbox at one moment, judged by the local state.
+
+    Missing packs count as present while the catalogue waits for them.
+    """
 
     def __init__(self, local_state: MailboxLocalState, entries: Mapping[str, CatalogueEntry]) -> None:
         self.local_state, self.entries, self.log = local_state, dict(entries), local_state.team.log
@@ -102,10 +114,14 @@ class MailboxSnapshot:
         return [file for file in self.files_of_kind(kind) if file.cover.device == self.local_state.device]
 
     def knows_heads(self, file: SignedFile) -> bool:
+        """Tell whether the local log has all the changes that a file's signer had."""
         return all(head in self.log for head in file.cover.heads)
 
     def replaced_by(self, file: SignedFile) -> list[str]:
-        """List the files that a file replaces with effect. Only packs replace those of other devices."""
+        """List the names of the files that `file` validly replaces.
+
+        Only packs can replace the files of other devices.
+        """
         kind = file.entry.kind
         return [
             name
@@ -137,6 +153,7 @@ class MailboxSnapshot:
         return frozenset(cid for cid in contents.records if cid not in stored).union(without_payload)
 
     def is_fully_stored(self, pack: SignedFile) -> bool:
+        """Tell whether a pack is open, and all its records are stored or erased."""
         return (
             pack.entry.status is FileStatus.OPEN
             and self.missing_records(pack.entry) <= pack.entry.contents.erased.keys()
@@ -168,7 +185,7 @@ class MailboxSnapshot:
 
     @cached_property
     def reported_damaged(self) -> dict[str, int]:
-        """The files that other devices call damaged, each with the time at which that was last found."""
+        """The files that other devices report as damaged, each with the time of finding the latest report."""
         return {
             name: file.entry.found
             for file, receipt in sorted(self.receipts, key=lambda pair: pair[0].entry.found)
@@ -177,7 +194,10 @@ class MailboxSnapshot:
         }
 
     def needs_part(self, name: str) -> bool:
-        """Tell whether a holder writes a part. Its bytes are always the same, so that loses nothing."""
+        """Tell whether a device that has the payload should write the part `name`.
+
+        A part's bytes are always the same, so writing it again loses nothing.
+        """
         entry = self.entries.get(name)
         if entry is None or entry.status not in (FileStatus.UNREAD, FileStatus.OPEN):
             return True

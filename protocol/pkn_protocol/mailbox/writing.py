@@ -17,24 +17,27 @@ from pkn_protocol.values import value_class
 T = TypeVar("T")
 
 RETENTION_MS = 30 * DAY_MS
-"""Time for which a file waits for the machines that may need it. It outlasts a holiday."""
+"""Time for which a file is kept for the machines that may need it. It outlasts a holiday."""
 UNREAD_RETENTION_MS = 90 * DAY_MS
-"""The same for work that may have no other copy: in a former member's pack, or in a place that was left."""
+"""Retention of work that may have no other copy: in a former member's pack, or in an abandoned place."""
 DELAY_PER_MEMBER_MS = 10_000
-"""For each member: the longest wait before work that any member could do."""
+"""Longest random wait before work that any member could do. It is multiplied by the number of members."""
 FULL_PACK_BYTES = 4 * 1024 * 1024
-"""Size of a full pack. One erasure makes each member fetch so much again."""
+"""Size of a full pack. One erasure makes each member fetch this much again."""
 PACKS_PER_MERGE = 16
-"""So many packs of one epoch and size become one."""
+"""The number of small packs of one epoch and size class that are merged into one."""
 _MERGE_SIZE_LIMITS = (64 * 1024, 512 * 1024)
-"""Limits of the sizes that are merged. So a record is written at most three times."""
+"""Upper limits of the two size classes that are merged. So a record is written at most three times."""
 _MAX_DEVICES_PER_PERSON = 16
-"""Of one person, who must not be able to make all letters too large."""
+"""Limit on one person's devices in a letter, so that nobody can make all letters too large."""
 
 
 @value_class
 class LetterPlan:
-    """A letter or notice with the changes up to its heads. `keys` has the epochs for each public key."""
+    """A letter or notice to write, with the changes up to its cover's heads.
+
+    `keys` maps each recipient's public key to the epochs whose keys it gets.
+    """
 
     kind: FileKind
     cover: Cover
@@ -44,7 +47,7 @@ class LetterPlan:
 
 @value_class
 class PackPlan:
-    """A pack. Its records come from the packs that it replaces, or else from the store."""
+    """A pack to write. Its records come from the packs that it replaces, or else from the store."""
 
     epoch: bytes
     records: tuple[Cid, ...]
@@ -56,7 +59,7 @@ class PackPlan:
 class PostingPlan:
     """The packs to write now, and the records whose parts to write.
 
-    If it `has_deferred_work`, more is due in turn.
+    `has_deferred_work`: more is to be written when this device's turn comes.
     """
 
     packs: Sequence[PackPlan] = ()
@@ -65,7 +68,7 @@ class PostingPlan:
 
 
 class TurnTimer:
-    """A random wait before shared work, so that the members seldom do it twice."""
+    """A timer for the random wait before work that any member could do, so that it is seldom done twice."""
 
     def __init__(self) -> None:
         self._started_at, self._delay = 0, 0
@@ -77,7 +80,10 @@ class TurnTimer:
         return bool(self._started_at) and not is_within(self._started_at, self._delay, now)
 
     def schedule(self, now: int, *, has_deferred_work: bool, members: int, random: float) -> int | None:
-        """Note whether work waits after the round that began at `now`, and return the time of its turn."""
+        """Start a wait if the round that began at `now` deferred work, and return the time of the turn.
+
+        A wait that is still running continues. Return None if no work was deferred.
+        """
         if self.is_due(now):
             self._started_at = 0
         if has_deferred_work and not self._started_at:
@@ -86,9 +92,12 @@ class TurnTimer:
 
 
 def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Keep one letter for this device, and a notice for each person whom it removed lately (rule 4)."""
+    """Plan the letter and notices that this device must write (rule 4).
+
+    A device keeps one up-to-date letter, and a notice for each person whom its user removed recently.
+    """
     local_state, team = snapshot.local_state, snapshot.local_state.team
-    # Members delete the letter of a machine that is out after a month, and it must not come back.
+    # Members delete a removed machine's letter after a month, and it must not be written again.
     if local_state.due_for_removal or not (
         local_state.is_member or _has_recent_change(local_state, team.log.heads)
     ):
@@ -138,7 +147,10 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Keep an admin's notices in a place that the team has left. Only present members can open them."""
+    """Plan an admin's missing notices for a place that the team has left.
+
+    Only present members can open them.
+    """
     local_state, log, move = snapshot.local_state, snapshot.log, snapshot.local_state.team.last_mailbox_move
     if move is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
@@ -165,7 +177,7 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Keep an admin's notice in a place that she has left without a move, so that members check theirs."""
+    """Plan the notice for a place that an admin has left without a move, so that members check their own."""
     local_state, update = snapshot.local_state, snapshot.local_state.team.mailbox_update
     if update is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
@@ -178,7 +190,7 @@ def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None = None) -> PostingPlan:
-    """Post the records that no sound pack has, and replace packs (rules 6 to 8).
+    """Plan the posting of the records that no sound pack has, and the replacing of packs (rules 6 to 8).
 
     `limit` is the size of a full pack, if the storage has refused a larger one.
     """
@@ -204,7 +216,8 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
         has_deferred_work = bool(unposted or replacements or parts)
         parts = [cid for cid in parts if stored[cid].is_own]
         own_unposted = {cid for cid in unposted if stored[cid].is_own}
-        # An own record may be an erasure or a removal. Its consequences must be out before the lid closes.
+        # An own record may be an erasure or a removal. Its consequences must be posted before the machine
+        # goes to sleep.
         in_void_packs = [
             pack.entry.contents.records for pack in snapshot.packs if own_unposted and not pack.is_sound
         ]
@@ -231,7 +244,7 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
 
 
 def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> set[Cid]:
-    """Find the held records to which this machine has nothing to add in some packs."""
+    """Find the stored records that `packs` already carry, so that this machine has nothing to add."""
     stored, posted = snapshot.local_state.stored_records, set()
     for pack in packs:
         contents = pack.entry.contents
@@ -247,7 +260,7 @@ def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> se
 
 
 def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
-    """Start or stop the clock of the files that have become void or sound."""
+    """Return updated entries for the files that have become void or sound, with a new `void_since`."""
     return [
         replace(file.entry, void_since=0 if file.is_sound else snapshot.local_state.now)
         for file in snapshot.files.values()
@@ -311,7 +324,7 @@ def _void_duration(snapshot: MailboxSnapshot, file: SignedFile) -> int:
 
 
 def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
-    """Find the held records, without those that others have erased (rule 8)."""
+    """Find the stored records that may be posted, without those that others have erased (rule 8)."""
     local_state, log = snapshot.local_state, snapshot.log
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
     hidden = {
@@ -368,7 +381,10 @@ def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator
 
 
 def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Iterator[str]:
-    """Name the larger packs that only repeat earlier ones, as when two members posted one import."""
+    """Yield the names of larger packs that only repeat earlier ones.
+
+    That happens when two members posted one import.
+    """
     earlier = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
     for name, entry, _, is_sound in oldest_first:
         if is_sound and not entry.missing_since and now - entry.found >= DAY_MS:
@@ -385,7 +401,10 @@ def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Itera
 
 
 def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) -> PackPlan:
-    """Keep also the records that stand elsewhere: that other pack may be replaced at this moment."""
+    """Plan one pack that replaces `packs`.
+
+    It keeps even the records that another pack has too, since that pack may be replaced at the same moment.
+    """
     stored, records, erasures = snapshot.local_state.stored_records, set[Cid](), dict[Cid, Cid]()
     for pack in packs:
         contents = pack.entry.contents
@@ -402,6 +421,7 @@ def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) ->
 def _group_by_size(
     elements: Iterable[T], size_of: Callable[[T], int], limit: int | None
 ) -> Iterator[list[T]]:
+    """Split `elements` into groups that each fit into one pack."""
     group: list[T] = []
     total = 0
     for element in elements:

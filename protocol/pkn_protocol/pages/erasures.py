@@ -16,16 +16,20 @@ from pkn_protocol.records.targets import hash_former_name, name_key
 PLACEHOLDER_TITLE = "Erased"
 PLACEHOLDER_TEXT = "An admin erased this item, with its history and comments.\n"
 _MAX_LEVEL_AHEAD_MS = 365 * 86_400_000
-"""Limit on a version's `cleaned` beyond its time. Any writer states it, and an admin needs room above."""
+"""Limit on how far a version's `cleaned` may exceed its time.
+
+Any writer can set it, and an admin needs room for a higher level.
+"""
 
 
 def stated_level(version: Record) -> int:
+    """Return the erasure level that a version claims in `cleaned`, capped at a year after its time."""
     cleaned = body_of(version).cleaned if version.item is not None else None
     return min(cleaned or 0, version.time + _MAX_LEVEL_AHEAD_MS)
 
 
 def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> dict[Cid, int]:
-    """Map versions to the greatest `cleaned` that they, or the drops about them, state."""
+    """Map versions to the highest erasure level that they, or admins' drops about them, claim."""
     stated = {version.id: stated_level(version) for version in versions if body_of(version).cleaned}
     for drop in admin_drops:
         if drop.about is not None and drop.cleaned:
@@ -34,7 +38,7 @@ def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> di
 
 
 def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[Cid, int]:
-    """Give each version the greatest level that it, or any version before it, has in `stated`."""
+    """Give each version the highest level that it or any of its ancestors has in `stated`."""
     levels = dict(stated)
     for cid in history.oldest_first() if stated else ():
         levels[cid] = max(levels.get(version, 0) for version in (cid, *history.parents[cid]))
@@ -44,7 +48,10 @@ def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[C
 def find_late_versions(
     history: VersionHistory, valid_versions: Collection[Cid], levels: Mapping[Cid, int]
 ) -> tuple[Cid, ...]:
-    """List the versions that none of the greatest level is or follows, newest first."""
+    """List the versions that missed the latest erasure of words, newest first.
+
+    Such a version neither has the highest level, nor is an ancestor of a version that has it.
+    """
     if not (highest := max((levels.get(cid, 0) for cid in valid_versions), default=0)):
         return ()
     covered = history.upto(cid for cid in valid_versions if levels[cid] == highest)
@@ -52,7 +59,7 @@ def find_late_versions(
 
 
 def next_level(state: ItemState, now: int) -> int:
-    """Choose `cleaned` for an erasure of words."""
+    """Choose the level for a new erasure of words, which becomes the value of `cleaned`."""
     return min(max(now, state.max_level + 1), TIME_MOST)
 
 
@@ -64,7 +71,10 @@ def plan_drops(
     cleaned: int | None = None,
     ended: str | None = None,
 ) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
-    """Make `replaces` and the other fields of the drops that delete `records`. The version `about` stays."""
+    """Return `replaces` and the other fields for each drop that is needed to delete `records`.
+
+    The version `about` stays.
+    """
     owner = state.owner if state.circle else None
     # A link from `about` to a late version would put the late ones before it into the history.
     unlinked = dict.fromkeys(
@@ -77,12 +87,18 @@ def plan_drops(
 
 
 def is_deleted_by_end(record: Record) -> bool:
-    """Tell whether the end of its item deletes a record. A placeholder's right may become known later."""
+    """Tell whether a record is deleted when its item ends.
+
+    A placeholder stays, since its author's right to end the item may become known later.
+    """
     return record.kind in ABOUT_KINDS or (isinstance(record.body, Item) and record.body.ended is None)
 
 
 def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Drop]) -> bool:
-    """Recognise a whole erasure by release 0.4, which wrote no `ended`. `head` must have admin right."""
+    """Tell whether `head` marks a whole item's erasure by release 0.4, which wrote no `ended`.
+
+    `head` must have admin right.
+    """
     is_only_trashed_head = state.is_trashed and state.heads == (head.id,)
     return (
         is_only_trashed_head
@@ -92,7 +108,10 @@ def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Dro
 
 
 def may_be_old_placeholder(state: ItemState) -> bool:
-    """Tell whether the trash could make `is_old_placeholder` true. The names begin with the head's title."""
+    """Tell whether `is_old_placeholder` could be true if the item were in the trash.
+
+    Only the first of the item's names is checked, which is that of the head's title.
+    """
     return state.name_hashes[:1] == (hash_former_name(name_key(PLACEHOLDER_TITLE)),)
 
 

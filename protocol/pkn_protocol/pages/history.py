@@ -1,4 +1,4 @@
-"""The graph of an item's versions, and the text that some of them make (SPEC, Pages, Merging)."""
+"""The graph of an item's versions, and the merge of its heads into one text (SPEC, Pages, Merging)."""
 
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ def body_of(version: Record) -> Item:
 
 
 def mergeable_type(version: Record) -> str | None:
-    """Return the media type of a version that can be merged."""
+    """Return a version's media type if its text can be merged, or else None."""
     payload = body_of(version).payload
     return payload.type if payload and is_text(payload) and payload.size <= MAX_MERGED_TEXT_BYTES else None
 
 
 def wording_of(version: Record) -> TextMerge:
-    """Return the wording of one version alone."""
+    """Return the `Wording` of a single version, with nothing merged into it."""
     return TextMerge(((version.id, ()),), body_of(version).title, body_of(version).tags)
 
 
 class VersionHistory(Ancestry[Cid]):
-    """The held versions of an item. Drops bridge the gaps that they leave."""
+    """The graph of an item's stored versions. Drops supply the links across deleted versions."""
 
     def __init__(self, versions: Iterable[Record], drops: Iterable[Drop] = ()) -> None:
         self.versions = {version.id: version for version in versions}
@@ -69,27 +69,34 @@ class VersionHistory(Ancestry[Cid]):
             self.parents[about] = (*self.parents.get(about, ()), *valid)
 
     def sort_key(self, cid: Cid) -> tuple[int, bytes]:
+        """Return the key that sorts versions oldest first. A missing version has the time 0."""
         return self.versions[cid].time if cid in self.versions else 0, bytes(cid)
 
     def oldest_first(self) -> list[Cid]:
-        """List all versions with known parents, each behind these."""
+        """List all versions whose parents are known, oldest first and each after its parents."""
         return self.in_order(self.parents, self.sort_key)
 
     def ancestors_of(self, versions: Iterable[Cid]) -> set[Cid]:
-        """Return all that some versions follow, directly or not."""
+        """Return all direct and indirect parents of `versions`."""
         return self.upto(parent for cid in versions for parent in self.parents.get(cid, ()))
 
     def common_ancestors(self, sides: Sequence[Collection[Cid]]) -> list[Cid]:
-        """Find the nearest versions that all sides have or follow."""
+        """Find the nearest versions that each of `sides` contains or descends from."""
         return self.newest(set.intersection(*map(self.upto, sides)))
 
     def common(self, one: Collection[Cid], other: Collection[Cid]) -> list[Cid]:
-        """Find the nearest shared versions. A missing one that no drop names yields to the others."""
+        """Find the nearest common ancestors of two sides.
+
+        An ancestor that is missing, and that no drop names, is left out if there are others.
+        """
         nearest = self.common_ancestors([one, other])
         return [cid for cid in nearest if cid in self.versions or cid in self.dropped] or nearest
 
     def merge_heads(self, heads: Sequence[Cid], leader: Cid, has_text: Callable[[Record], bool]) -> TextMerge:
-        """Merge into `leader` each other head whose bases are there. `heads` are newest first."""
+        """Plan the merge of `leader` with each other head whose base texts are available.
+
+        `heads` are newest first.
+        """
         first, awaited = self.versions[leader], set[Cid]()
         plan = wording_of(first).plan
         for head in heads[: REPLACES + 1]:
@@ -109,7 +116,7 @@ class VersionHistory(Ancestry[Cid]):
         return TextMerge(plan, *self._merge_fields(plan), unmerged, tuple(sorted(awaited)))
 
     def _merge_fields(self, plan: MergePlan[Cid]) -> tuple[str, tuple[str, ...]]:
-        """Merge titles and tags in the steps of the text. Of two new titles the newer counts."""
+        """Merge titles and tags in the same steps as the text. Of two changed titles the newer wins."""
         first = body_of(self.versions[plan[0][0]])
         title, tags = first.title, first.tags
         for cid, base in plan[1:]:
@@ -121,7 +128,7 @@ class VersionHistory(Ancestry[Cid]):
         return title, tags
 
     def base_of(self, versions: Sequence[Cid]) -> Item | None:
-        """Find the nearest version that some versions share. None if it is ambiguous or missing."""
+        """Return the body of the versions' nearest common ancestor, or None if it is ambiguous or missing."""
         nearest = self.common_ancestors([[cid] for cid in versions])
         bodies = [body_of(self.versions[cid]) for cid in nearest if cid in self.versions]
         return bodies[0] if len(bodies) == 1 else None

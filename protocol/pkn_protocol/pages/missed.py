@@ -1,4 +1,4 @@
-"""The edits that missed an erasure or a move, and the text that each began with (SPEC, Pages, Levels)."""
+"""Edits written without knowledge of an erasure or a move, and their bases (SPEC, Pages, Levels)."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 
 
 class MissedEdit(NamedTuple):
+    """An edit that missed an erasure or a move. `head` is its newest version."""
+
     head: Cid
     versions: tuple[Cid, ...]
     """The writer's missed versions up to `head`."""
@@ -24,9 +26,9 @@ def find_missed_edits(
     me: AuthorId,
     device: DeviceId,
 ) -> Iterator[MissedEdit]:
-    """Find the edits that this device makes drafts of.
+    """Find the user's missed edits that this device signed, and so has to turn into drafts.
 
-    The surviving text follows the versions in `surviving_ancestors`.
+    `surviving_ancestors` are the versions that the surviving text follows.
     """
     own_versions = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.sort_key)
     for head in history.newest(own_versions):

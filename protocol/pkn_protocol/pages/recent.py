@@ -1,4 +1,4 @@
-"""A history that reads only the versions since a fork, however many lie before it."""
+"""A lazily loaded version history, which reads only the versions since a fork."""
 
 from __future__ import annotations
 
@@ -11,14 +11,15 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 
 _COVERED_BIT = 1
-"""The mark of a version that a found one follows. Each side of a walk has a higher bit."""
+"""Flags a version as an ancestor of a merge base that was found. Each side of a walk has a higher bit."""
 
 
 class RecentHistory(VersionHistory):
-    """The history of an item without drops. `versions` and `parents` have what was read so far.
+    """The lazily loaded history of an item without drops.
 
-    `generation_of` gives a version a higher number than all that it follows, and 0 if it is not held.
-    `read_version` returns a held version, and whether it counts.
+    `versions` and `parents` contain what was loaded so far. `generation_of` gives a version a higher number
+    than all its ancestors, and 0 if it is not stored. `read_version` returns a stored version, and whether it
+    counts for the item's state.
     """
 
     def __init__(
@@ -30,6 +31,7 @@ class RecentHistory(VersionHistory):
         self._valid_versions = set[Cid]()
 
     def is_valid(self, cid: Cid) -> bool:
+        """Tell whether a version is stored and counts for the item's state."""
         self.load_version(cid)
         return cid in self._valid_versions
 
@@ -44,7 +46,7 @@ class RecentHistory(VersionHistory):
     def find_merge_bases(
         self, sides: Sequence[Collection[Cid]], is_eligible: Callable[[Cid], bool] = lambda _: True
     ) -> list[Cid]:
-        """Find the newest versions that fit, and that each side has or follows. Git finds merge bases so."""
+        """Find the newest eligible versions that every side has or follows, as Git finds merge bases."""
         flags: dict[Cid, int] = {}
         queue: list[tuple[int, Cid]] = []
         uncovered, bases = set[Cid](), []

@@ -1,4 +1,4 @@
-"""Rules for the records that count for an item (SPEC, Pages, Counting and Owner)."""
+"""Rules that say who owns an item and who may change it (SPEC, Pages, Counting and Owner)."""
 
 from __future__ import annotations
 
@@ -14,19 +14,21 @@ from pkn_protocol.values import value_class
 
 @value_class
 class ItemContext:
-    """The facts that a machine has beside an item's records."""
+    """The facts besides an item's own records that a machine needs to compute the item's state."""
 
     me: AuthorId | None
     first_author: AuthorId | None
     """The author of the first version, if this machine has ever seen it."""
     is_near: Callable[[AuthorId], bool]
+    """Tells whether an author is near the user, such as a person within the horizon."""
     has_admin_right: Callable[[Record], bool]
     has_text: Callable[[Record], bool]
+    """Tells whether a version's text is stored completely. True for a version that is not a text."""
 
 
 @value_class
 class Rights:
-    """The people who may change one item. `is_open_to_edits`: it is a page."""
+    """The permissions on one item. `is_open_to_edits` means that it is a page, which others can edit."""
 
     owner: AuthorId | None
     audience: str | None
@@ -46,7 +48,7 @@ class Rights:
         return self.in_circle and record.audience == self.audience and self.context.has_admin_right(record)
 
     def may_change(self, record: Record) -> bool:
-        """Tell whether a version, drop or `place` record counts."""
+        """Tell whether a version, drop or `place` record is authorised, and so counts for the item."""
         if not record.understood:
             return False
         if self.is_by_owner_or_admin(record):
@@ -59,18 +61,24 @@ class Rights:
         return self.is_open_to_edits and is_writer and (record.kind == PAGE or not record.is_item)
 
     def may_extend_ancestry(self, drop: Record, survivor_author: AuthorId | None) -> bool:
-        """Tell whether a drop adds to the ancestry. A stranger speaks only for a version of their own."""
+        """Tell whether a drop may link its surviving version to earlier versions.
+
+        A stranger's drop may do so only if the stranger wrote the surviving version.
+        """
         is_known = self.in_circle or drop.author == self.owner or self.context.is_near(drop.author)
         return self.may_change(drop) and (is_known or drop.author == survivor_author)
 
     def replacement_group(self, later: Record) -> tuple[AuthorId, bool] | None:
-        """Group versions that may replace the same ones. None stands for those that may replace any."""
+        """Return a key that is equal for versions that may replace the same earlier versions.
+
+        None means that `later` may replace any version.
+        """
         if self.in_circle or (later.author == self.owner and self.context.is_near(later.author)):
             return None
         return later.author, later.kind == PAGE and self.context.is_near(later.author)
 
     def may_replace(self, later: Record, earlier: Record) -> bool:
-        """Tell whether one counting version may replace another. A stranger replaces only their own."""
+        """Tell whether a valid version may replace another. Strangers replace only their own versions."""
         group = self.replacement_group(later)
         return group is None or earlier.author == later.author or (group[1] and earlier.kind == PAGE)
 
@@ -105,6 +113,7 @@ def rights_of(versions: Sequence[Record], drops: Sequence[Drop], context: ItemCo
 def _claimed_owners_in_circle(
     circle: str | None, versions: Sequence[Record], drops: Sequence[Drop]
 ) -> set[AuthorId]:
+    """Collect the owners that the versions and drops for a circle claim for their item."""
     claims = [(version, version.body.owner) for version in versions if isinstance(version.body, Item)]
     claims += [(drop.record, drop.claimed_owner) for drop in drops]
     return {owner for record, owner in claims if owner and record.understood and record.audience == circle}
@@ -113,7 +122,10 @@ def _claimed_owners_in_circle(
 def _claimed_owners_elsewhere(
     versions: Sequence[Record], drops: Sequence[Drop], context: ItemContext
 ) -> set[AuthorId]:
-    """Collect the claims outside circles, where anybody can write. None counts against the user's own."""
+    """Collect the claimed owners of an item outside circles, where anybody can write.
+
+    A claim by the user overrides all others.
+    """
     claims = {drop.record.author for drop in drops if drop.record.item in drop.record.replaces}
     if any(context.is_near(version.author) for version in versions):
         claims = set(filter(context.is_near, claims))

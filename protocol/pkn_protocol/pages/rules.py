@@ -1,7 +1,7 @@
 """The state of an item as a function of its records, whatever their order of arrival (SPEC, Pages).
 
-`compute_item_state` is the definition. The other functions give its result for the usual steps, without the
-history.
+`compute_item_state` is the definition. The `state_after_…` functions are fast paths: they give the same
+result for common changes without reading the whole history.
 """
 
 from __future__ import annotations
@@ -37,17 +37,21 @@ MOVED_FIELD = "moved"
 """Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
 is private."""
 _MAX_NAMES = MAX_FORMER_NAMES + 2
-"""The former names, the title and the file name."""
+"""Room for the former names, the title and the file name."""
 
 
 def is_move_notice(record: Record) -> bool:
+    """Tell whether a record is the redirect notice that a moved item leaves as its last version."""
     return record.is_item and record.item is not None and record.extra.get(MOVED_FIELD) is True
 
 
 def compute_item_state(
     item: Cid, records: Iterable[Record], context: ItemContext
 ) -> tuple[ItemState, set[Cid]]:
-    """Compute an item's state, and the versions that count. A withheld record is passed as not understood."""
+    """Compute an item's state, and the ids of the versions that count for it.
+
+    The caller passes a withheld record with `understood` set to False.
+    """
     ordered = sorted(records, key=lambda record: (record.time, record.id))
     rights, valid_drops, history = _build_history(ordered, context)
     order = history.oldest_first()
@@ -100,7 +104,7 @@ def compute_item_state(
 
 
 def inherited_erasure_level(bases: Iterable[Cid], records: Iterable[Record], context: ItemContext) -> int:
-    """Compute the level that a version repeats if it is written from `bases`."""
+    """Compute the erasure level that a new version inherits if it is written from `bases`."""
     rights, valid_drops, history = _build_history(
         sorted(records, key=lambda record: (record.time, record.id)), context
     )
@@ -112,7 +116,10 @@ def inherited_erasure_level(bases: Iterable[Cid], records: Iterable[Record], con
 
 
 def initial_state(version: Record, *, with_names: bool = True) -> ItemState:
-    """Return the state of an item that has only its first version. Its `names` take most of the time."""
+    """Return the state of an item that has only its first version.
+
+    Hashing its names takes most of the time, so `with_names` can turn that off.
+    """
     body = body_of(version)
     return ItemState(
         version.id,
@@ -134,11 +141,10 @@ def initial_state(version: Record, *, with_names: bool = True) -> ItemState:
 def state_after_version(
     state: ItemState, version: Record, current: Mapping[Cid, Record], context: ItemContext
 ) -> ItemState | None:
-    """Advance a state by a version that no held version follows.
+    """Update a state for a new version that no stored version follows.
 
-    None means that `compute_item_state` is needed.
-
-    `current` has the heads and the merged versions.
+    `current` has the records of the heads and the merged versions. None means that `compute_item_state` is
+    needed.
     """
     rights, body = Rights(state.owner, state.audience, state.kind == PAGE, context), body_of(version)
     if not (
@@ -165,9 +171,9 @@ def state_after_version(
 def state_after_fork(
     state: ItemState, version: Record, history: RecentHistory, context: ItemContext
 ) -> ItemState | None:
-    """Advance a circle's page by a version that no held one follows, and that may leave heads beside it.
+    """Update the state of a circle's page for a new version that may be concurrent with other heads.
 
-    None means that `compute_item_state` is needed.
+    No stored version may follow the new one. None means that `compute_item_state` is needed.
     """
     rights, body = Rights(state.owner, state.audience, True, context), body_of(version)
     authoritative_body, names = (
@@ -180,7 +186,7 @@ def state_after_fork(
         and not state.level
         and _is_plain_edit(state, version, rights)
         and any(map(history.is_valid, version.replaces))
-        # Otherwise these depend on the order of all versions.
+        # Otherwise the position, `was`, `editors` and the names depend on the order of all versions.
         and (body.path is None or body.placed is not None)
         and authoritative_body.was in ((), state.earlier_items)
         and authoritative_body.editors in (None, state.editors)
@@ -200,9 +206,9 @@ def state_after_fork(
 def state_after_fork_texts(
     state: ItemState, history: RecentHistory, context: ItemContext
 ) -> ItemState | None:
-    """Advance a state with any number of heads after texts came or went.
+    """Update a state with any number of heads after texts of its versions were stored or removed.
 
-    None: `compute_item_state` is needed.
+    None means that `compute_item_state` is needed.
     """
     if state.circle is None or state.has_move_notice or not state.heads:
         return None
@@ -211,13 +217,16 @@ def state_after_fork_texts(
 
 
 def state_after_text(state: ItemState, head: Record, context: ItemContext) -> ItemState | None:
-    """Advance a state after texts came or went. None means that `compute_item_state` is needed."""
+    """Update a state with a single head after texts of its versions were stored or removed.
+
+    None means that `compute_item_state` is needed.
+    """
     is_plain = state.heads == (head.id,) and (state.circle is None or context.has_text(head))
     return state._replace(text_merge=wording_of(head)) if is_plain else None
 
 
 def state_after_placement(state: ItemState, record: Record, context: ItemContext) -> ItemState | None:
-    """Advance a state by a `place` record. None means that `compute_item_state` is needed."""
+    """Update a state for a new `place` record. None means that `compute_item_state` is needed."""
     rights = Rights(state.owner, state.audience, state.kind == PAGE, context)
     # An item that once was a page may still be open to others.
     if not state.heads or not (rights.is_open_to_edits or rights.is_by_owner_or_admin(record)):
@@ -255,7 +264,7 @@ def _apply_erasures(
     admin_drops: Sequence[Drop],
     rights: Rights,
 ) -> tuple[ItemState, dict[Cid, Record]]:
-    """Find the end or the level of a circle's item, and the versions that still count."""
+    """Set `ended` or the erasure level in a circle item's state, and select the versions that still count."""
     placeholders = {
         cid: version
         for cid, version in valid_versions.items()
@@ -280,7 +289,7 @@ def _is_readable(history: RecentHistory, context: ItemContext, cid: Cid) -> bool
 def _with_text_merge(
     state: ItemState, history: RecentHistory, readable: list[Cid], context: ItemContext
 ) -> ItemState:
-    """Merge the newest versions that have their texts, or else the heads."""
+    """Return the state with the `readable` versions merged as its text, or the heads if there are none."""
     versions = sorted(readable or state.heads, key=history.sort_key, reverse=True)
     missing = set(state.heads).difference(readable)
     return state._replace(
@@ -289,7 +298,7 @@ def _with_text_merge(
 
 
 def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:
-    """Tell whether a version counts, and leaves the rights and the earlier versions as they are."""
+    """Tell whether a version is an ordinary edit: it counts, and affects no rights or earlier versions."""
     keeps_owner = rights.in_circle and body_of(version).owner in (None, state.owner)
     return (
         bool(state.heads)
@@ -381,7 +390,10 @@ def _compute_positions(
 
 
 def _position_of(version: Record, inherited_position: Position, *, is_first: bool) -> Position:
-    """Find a version's setting. `is_first`: it replaces no held version, so it may not be a move."""
+    """Return the folder position that a version sets or inherits.
+
+    `is_first` means that it replaces no stored version, so its path may not be a move.
+    """
     body = body_of(version)
     if body.path is None or (body.placed is None and body.path == inherited_position.path):
         return inherited_position
@@ -393,7 +405,7 @@ def _position_of(version: Record, inherited_position: Position, *, is_first: boo
 
 
 def _resolve_placements(records: Sequence[Record], rights: Rights) -> tuple[Position, TrashSetting]:
-    """Find the settings that count among `place` records, which are oldest first."""
+    """Find the position and the trash setting that result from `place` records, given oldest first."""
     position, trash = Position(), TrashSetting()
     for record in records:
         if not record.understood or record.audience != rights.audience:

@@ -1,4 +1,4 @@
-"""The facts about an item that every reader and writer uses. `rules` computes them."""
+"""The state of an item, which all code that reads or writes items uses. The module `rules` computes it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PAGE = "page"
 
 
 class Position(NamedTuple):
-    """A setting of an item's folder and rank. The greatest counts."""
+    """An item's folder and rank, with the time and id of the record that set them. The greatest wins."""
 
     time: int = -1
     id: bytes = b""
@@ -22,7 +22,10 @@ class Position(NamedTuple):
 
 
 class TrashSetting(NamedTuple):
-    """A setting of the trash, with the heads that its author saw. The greatest counts."""
+    """A record's decision to trash or restore an item. The greatest (time, id) wins.
+
+    `heads` are the heads that its author saw and trashed. They are empty for a restore.
+    """
 
     time: int = -1
     id: bytes = b""
@@ -31,7 +34,7 @@ class TrashSetting(NamedTuple):
 
 
 class TextMerge(NamedTuple):
-    """The versions that readers see as one text, with its title and tags."""
+    """The merge of versions that readers see as one text: its plan, and the resulting title and tags."""
 
     plan: MergePlan[Cid] = ()
     title: str = ""
@@ -43,12 +46,12 @@ class TextMerge(NamedTuple):
 
     @property
     def merged(self) -> tuple[Cid, ...]:
-        """The versions that make the text, newest first. An edit replaces these."""
+        """The versions that are merged into the text, newest first. An edit replaces them."""
         return tuple(version for version, _ in reversed(self.plan))
 
 
 class ItemState(NamedTuple):
-    """The state of one item. Its size does not depend on the number of versions that count."""
+    """The state of one item. Its size does not grow with the number of valid versions."""
 
     item: Cid
     owner: AuthorId | None = None
@@ -59,14 +62,15 @@ class ItemState(NamedTuple):
     audience: str | None = None
     kind: str = ""
     heads: tuple[Cid, ...] = ()
-    """Newest first. An item whose place another has taken has none."""
+    """The versions that no other replaces, newest first. An item that another item superseded has none."""
     text_merge: TextMerge = TextMerge()
     head_position: Position = Position()
-    """The greatest setting among the heads."""
+    """The latest position that the heads set or inherit."""
     placed_position: Position = Position()
-    """The greatest setting among the `place` records."""
+    """The latest position that a `place` record sets."""
     trash: TrashSetting = TrashSetting()
     earlier_items: tuple[Cid, ...] = ()
+    """The earlier items that this item supersedes."""
     editors: str | None = None
     name_hashes: tuple[bytes, ...] = ()
     """Hashes of its titles and file names, the latest first."""
@@ -74,13 +78,13 @@ class ItemState(NamedTuple):
     missing_replaced: tuple[Cid, ...] = ()
     """The missing versions that a drop says were replaced."""
     has_move_notice: bool = False
-    """The owner has written a notice of a move. The heads need not follow it, nor all that it follows."""
+    """True if the owner has written a move notice. The heads need not follow it or all its ancestors."""
     ended: str | None = None
-    """An admin has "erased" or "moved" the item. Its heads are only placeholders, and in the trash."""
+    """Set to "erased" or "moved" if an admin did so. The heads are then placeholders, and in the trash."""
     level: int = 0
-    """The level of the heads. Each erasure of words raises it."""
+    """The erasure level of the heads. Each erasure of words raises it."""
     max_level: int = 0
-    """The greatest level that any record states. It is above `level` while a version is on its way."""
+    """The highest erasure level in any record. It exceeds `level` while a version has yet to arrive."""
     late_versions: tuple[Cid, ...] = ()
     """The versions that missed an erasure of words, newest first. They do not count."""
 
@@ -99,31 +103,34 @@ class ItemState(NamedTuple):
 
     @property
     def is_trashed(self) -> bool:
-        """An edit that the trash does not name brings the item back, even a concurrent one."""
+        """Whether the item is in the trash. An edit that the trash setting does not list restores it.
+
+        That is so even for a concurrent edit.
+        """
         return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
 
     @property
     def main_head(self) -> Cid | None:
-        """The head that stands for the item in lists, trees and references."""
+        """The head that represents the item in lists, trees and references."""
         return next(
             (version for version in (*self.text_merge.merged, *self.heads) if version in self.heads), None
         )
 
     @property
     def readable_versions(self) -> tuple[Cid, ...]:
-        """The current versions for a reader. Earlier ones stand in for a head whose text is on its way."""
+        """The versions to show a reader. Earlier versions stand in for a head whose text is missing."""
         current = (*self.text_merge.merged, *self.text_merge.unmerged)
         return tuple(dict.fromkeys((*(head for head in self.heads if head in current), *current)))
 
     @property
     def lineage(self) -> tuple[Cid, ...]:
-        """The `earlier_items` of an item that takes this one's place.
+        """The ids of this item and its predecessors, for `Item.was` in an item that supersedes it.
 
-        Of too many, the first and the latest stay.
+        If there are too many, the original item and the latest ones are kept.
         """
         ids = tuple(dict.fromkeys((self.item, *self.earlier_items)))
         return ids if len(ids) <= EARLIER_ITEMS else (*ids[: EARLIER_ITEMS - 1], ids[-1])
 
     def is_current(self, version: Cid) -> bool:
-        """Tell whether a reader of this version is to get the item's text."""
+        """Tell whether a request for this version should show the item's merged text."""
         return version == self.main_head or version in self.text_merge.merged

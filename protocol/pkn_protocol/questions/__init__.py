@@ -1,1 +1,1 @@
-"""The meaning of a question's records: its state, its thread, and what a go-between carries."""
+"""Rules that derive a question's state, its thread and the duties of its go-betweens from its records."""

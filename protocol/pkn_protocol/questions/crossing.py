@@ -1,4 +1,4 @@
-"""Whether a comment can still reach the person behind a go-between (SPEC, Questions, Crossing)."""
+"""Rules for whether a go-between can still forward a comment (SPEC, Questions, Crossing)."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ from pkn_protocol.records.rosters import name_in
 
 
 class ForwardingObstacle(Enum):
+    """The reason why a comment cannot be forwarded to the other side of a conversation."""
+
     OLD_CARRIER = auto()
     """The go-between's program copies no replies."""
     NOT_ASKER = auto()
@@ -22,10 +24,11 @@ class ForwardingObstacle(Enum):
     CARRIER_LEFT = auto()
     """The go-between and the user are no longer both in the team."""
     LIMIT = auto()
+    """The user has written the maximum number of onward comments on this item."""
 
 
 class ForwardingRoute(NamedTuple):
-    """The way of a comment to the other side, as far as the user's records tell."""
+    """The route of a comment through a go-between, the `carrier`, as far as the user's records show it."""
 
     carrier: AuthorId
     name: str | None
@@ -36,16 +39,16 @@ class ForwardingRoute(NamedTuple):
 
     @property
     def accepts_onward(self) -> bool:
-        """Tell whether `onward` means something on such a comment, now or when the obstacle has gone."""
+        """Whether the flag `onward` has an effect on such a comment, now or once the obstacle is gone."""
         return self.obstacle not in (ForwardingObstacle.OLD_CARRIER, ForwardingObstacle.NOT_ASKER)
 
 
 def find_forwarding_route(
     side: Side, people: KnownPeople, about: Cid, comment_id: Cid | None = None
 ) -> ForwardingRoute | None:
-    """Find the way of the user's comment that is `about` a version or comment. None if it has no other side.
+    """Find how the user's comment would be forwarded. Return None if there is no other side to reach.
 
-    `comment_id` is that comment's name, if it exists already.
+    `about` is the version or comment that it replies to. `comment_id` is its id, if it exists already.
     """
     if (referral := side.referral) is not None:
         if side.owner is None or side.owner == people.me:
@@ -67,13 +70,13 @@ def find_forwarding_route(
 
 
 def onward_posts(side: Side, writer: AuthorId) -> dict[Cid, Post]:
-    """Select a person's first comments for the other side. Later ones are not copied."""
+    """Select a writer's first `MAX_ANSWERS` comments that are marked `onward`. Later ones are not copied."""
     posts = [post for post in side.posts.values() if post.author == writer and post.comment.onward]
     return {post.comment_id: post for post in posts[:MAX_ANSWERS]}
 
 
 def addressee_of(side: Side, copy: Post) -> AuthorId | None:
-    """Find the person whom a copy is for: the asker, or the writer of the answer above it."""
+    """Find the person whom a copied comment is for: the asker, or the writer of the answer above it."""
     if side.referral is None:
         return side.owner
     answer = find_up_thread(side, copy.comment_id, lambda post: post.comment.mark != PASSED_ON)
@@ -81,7 +84,10 @@ def addressee_of(side: Side, copy: Post) -> AuthorId | None:
 
 
 def find_up_thread(side: Side, start: Cid, predicate: Callable[[Post], bool]) -> Post | None:
-    """Find the first comment that fits, from `start` up its thread. Edits could make a circle."""
+    """Find the first comment that satisfies `predicate`, walking from `start` up its thread.
+
+    The walk is bounded, since edits could create a cycle.
+    """
     for _ in range(MAX_ANSWERS + 1):
         post = side.posts.get(start)
         if post is None or predicate(post):

@@ -22,14 +22,14 @@ from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, REFERRED, origina
 from pkn_protocol.values import value_class
 
 MAX_COPIES = 6 * MAX_ANSWERS
-"""For one referral, replies and edits included. Each is news to its readers."""
+"""The most copied comments for one referral, replies and edits included. Each is news to its readers."""
 PRIVATE = "private"
 
 
 class ReferralBinding(NamedTuple):
-    """The go-between's own word that a referral passes on the version `quoted_version`.
+    """The link from a referral to the question version that it passes on, by the go-between's own records.
 
-    The device `signer` carries its comments. `report` is her status `referred`.
+    The device `signer` copies the referral's comments. `report` is the go-between's status `referred`.
     """
 
     quoted_version: Cid
@@ -49,7 +49,7 @@ class ReferralCandidate:
 
 @value_class
 class CarriedQuestion:
-    """A question with the user's referrals of it."""
+    """A question together with the referrals by which the user, as go-between, passed it on."""
 
     question: Side
     referrals: tuple[ReferralCandidate, ...]
@@ -58,7 +58,7 @@ class CarriedQuestion:
     forbidden: frozenset[Cid] = frozenset()
     """The originals whose copies a person has deleted."""
     last_copy_ids: Mapping[Cid, Cid] = field(default_factory=dict)
-    """For each original, the name of the user's copy that was here last."""
+    """For each original comment, the id of the user's copy that was stored last."""
 
 
 class CopyDuty(NamedTuple):
@@ -101,9 +101,12 @@ Duty = CopyDuty | ReportDuty | RetractDuty | ForbidDuty
 
 
 def find_binding(question: Side, candidate: ReferralCandidate, me: AuthorId) -> ReferralBinding | None:
-    """Tie a referral to its question. A team's admin can edit it, so only the user's own records count."""
+    """Find the link from a referral to its question, or None if the user's records show no such link.
+
+    A team's admin can edit a referral, so only the user's own records count.
+    """
     reports = (post for post in _own_statuses(question, me, candidate) if post.comment.status == REFERRED)
-    # A private one only stands in for the status that the asker got.
+    # A private status only stands in for the status that the asker received.
     report = min(reports, key=lambda post: post.record.audience == PRIVATE, default=None)
     versions = sorted(
         filter(referral_in, candidate.own_versions), key=lambda record: (record.time, record.id)
@@ -118,11 +121,13 @@ def find_binding(question: Side, candidate: ReferralCandidate, me: AuthorId) -> 
 
 
 def plan_duties(carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> list[Duty]:
-    """List what this device has to write so that the held records are those that should exist."""
+    """List the copies, statuses and retractions that this device still has to write for a question."""
     return list(_DutyPlanner(carried, people, device).plan())
 
 
 class _DutyPlanner:
+    """Planner that compares a go-between's stored records for one question with those that should exist."""
+
     def __init__(self, carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> None:
         self._carried = carried
         self._question = carried.question
@@ -167,7 +172,7 @@ class _DutyPlanner:
                 yield from self._plan_retraction(original, copy)
 
     def _acts_for(self, signer: DeviceId) -> bool:
-        """Tell whether this device does the work of `signer`. All others take over from a removed one."""
+        """Tell whether this device does the work of `signer`: it is that device, or that one was removed."""
         return signer == self._device or (self._people.me, signer) in self._people.removed_devices
 
     def _must_retract(self, candidate: ReferralCandidate, binding: ReferralBinding | None) -> bool:
@@ -186,7 +191,7 @@ class _DutyPlanner:
         )
 
     def _has_brought_notes(self, referral: Side) -> bool:
-        """Tell whether a note has come through a referral. A missing original may be such a one."""
+        """Tell whether an enclosed note came through a referral. A missing original may have done so."""
         for original, copy in self._own_copies:
             comment = copy.comment
             if copy.record.item != self._question.item or not comment.encloses or comment.introduces:
@@ -249,7 +254,10 @@ class _DutyPlanner:
     def _reconcile_status(
         self, desired: ReportDuty | None, reports: Sequence[Post], binding: ReferralBinding
     ) -> Iterator[Duty]:
-        """Leave only the wanted status. Each device ends its own, so two that disagree do not take turns."""
+        """Retract outdated statuses, and write the `desired` status if it is missing.
+
+        Each device retracts only its own, so two devices that disagree do not undo each other's work.
+        """
         stale = [post for post in reports if desired is None or post.comment.status != desired.status]
         yield from (
             RetractDuty(post.comment_id, post.record.audience)
@@ -310,7 +318,7 @@ class _DutyPlanner:
         return max(len(candidate.copied_versions), copies_by_referral[candidate.side.item])
 
     def _find_deleted_copy(self, original: Post, target: Side, candidate: ReferralCandidate) -> Cid | None:
-        """Name the copy of a comment that was here, and that no rule of the relay has ended."""
+        """Return the id of a comment's earlier copy, if it was deleted but not by a rule of the relay."""
         copy_id = self._carried.last_copy_ids.get(original.comment_id)
         return (
             copy_id if copy_id in target.dropped or original.record.id in candidate.copied_versions else None

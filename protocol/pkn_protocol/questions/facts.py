@@ -1,4 +1,4 @@
-"""The facts that the rules of a conversation take (SPEC, Questions)."""
+"""The inputs of the rules for questions: people, comments and items (SPEC, Questions)."""
 
 from __future__ import annotations
 
@@ -59,20 +59,20 @@ class Post(NamedTuple):
 
 @dataclass(frozen=True)
 class Side:
-    """One item of a conversation, the question or a referral, with the comments that are held of it."""
+    """One side of a forwarded conversation: the question or one referral, with its stored comments."""
 
     item: Cid
     version: Record | None = None
     """Its current version. None if it is missing or deleted."""
     owner: AuthorId | None = None
     comments: tuple[Record, ...] = ()
-    """All versions that have effect, in any order."""
+    """All comment versions that have effect, in any order."""
     arrival_times: Mapping[Cid, int] = field(default_factory=dict)
-    """When each comment arrived. No mark counts as later than that."""
+    """The time at which each comment arrived. It caps the time that a marked comment claims."""
     dropped: frozenset[Cid] = frozenset()
     """The versions and comments that a drop has deleted."""
     has_ended: bool = False
-    """It was retracted, erased or moved. An item that is only missing has not ended."""
+    """True if the item was retracted, erased or moved. An item that is only missing has not ended."""
     is_trashed: bool = False
 
     @property
@@ -85,6 +85,7 @@ class Side:
 
     @property
     def relays(self) -> bool:
+        """Whether the current version has the flag `relays`; see `Item.relays`."""
         return self.version is not None and isinstance(self.version.body, Item) and self.version.body.relays
 
     @cached_property
@@ -93,12 +94,12 @@ class Side:
 
     @cached_property
     def posts(self) -> Mapping[Cid, Post]:
-        """The current comments by name, oldest first, without statuses."""
+        """The current comments by id, oldest first, without statuses."""
         return {post.comment_id: post for post in self._current_posts if post.comment.status is None}
 
     @cached_property
     def statuses(self) -> tuple[Post, ...]:
-        """The reports of go-betweens, oldest first."""
+        """The status comments in which go-betweens report progress, oldest first."""
         return tuple(post for post in self._current_posts if post.comment.status is not None)
 
     @cached_property

@@ -22,19 +22,19 @@ class QuestionStatus(StrEnum):
 
 
 class SolutionChoice(NamedTuple):
-    """The asker's newest mark `solved`, with the answer that it names as that is now."""
+    """The asker's newest `solved` mark, with the current version of the answer that it points to."""
 
     mark: Post
     answer: Post | None
 
     @property
     def is_valid(self) -> bool:
-        """An edit of the answer ends the mark, as its deletion does."""
+        """Whether the mark still applies. Editing or deleting the answer voids it."""
         return self.answer is not None and self.mark.comment.base == (self.answer.record.id,)
 
 
 class ForwardingReport(NamedTuple):
-    """A go-between's word that she passed the question on."""
+    """A go-between's report that they passed the question on."""
 
     carrier: AuthorId
     referral: Cid
@@ -44,7 +44,7 @@ class ForwardingReport(NamedTuple):
 
 
 def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
-    """Compute the state of a question. A referral has its question's, as its go-between reports it."""
+    """Compute a question's status. A referral has its question's status, as the go-between reports it."""
     reported = reported_statuses(side)
     if closing_marks(side) or CLOSED in reported:
         return QuestionStatus.CLOSED
@@ -54,7 +54,10 @@ def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
 
 
 def answers_on(side: Side, people: KnownPeople) -> list[Post]:
-    """List the comments of known people other than the asker. All readers of a sealed question are known."""
+    """List the answers: the comments by known people other than the asker.
+
+    All readers of a sealed question count as known.
+    """
     return [
         post
         for post in side.posts.values()
@@ -65,11 +68,12 @@ def answers_on(side: Side, people: KnownPeople) -> list[Post]:
 
 
 def closing_marks(side: Side) -> list[Post]:
+    """List the asker's comments that close the question."""
     return _asker_marks(side, CLOSED)
 
 
 def solution_choice_of(side: Side) -> SolutionChoice | None:
-    """Find the asker's choice of a solution. An earlier one does not return when the newest has ended."""
+    """Find the asker's newest choice of a solution. Earlier choices stay void even if the newest is void."""
     marks = _asker_marks(side, SOLVED)
     if not marks:
         return None
@@ -86,7 +90,7 @@ def solution_of(side: Side) -> Post | None:
 
 
 def effective_time_of(side: Side, post: Post) -> int:
-    """Date a mark. One from a clock that ran ahead must not outrank the later ones."""
+    """Return a mark's time, capped at its arrival, so that a fast clock cannot outrank later marks."""
     return min(post.time, side.arrival_times.get(post.comment_id, post.time))
 
 

@@ -1,4 +1,4 @@
-"""The thread of a question: each contribution once, under its true name (SPEC, Questions, The thread)."""
+"""A question's thread, with each comment once and under its real writer (SPEC, Questions, The thread)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _LAST_LINK = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
 
 class ThreadEntry(NamedTuple):
-    """A comment of the thread. A copy has a `carrier`, who says that the words are the `speaker`'s."""
+    """A comment in a thread. For a copy, `carrier` is the go-between and `speaker` the claimed writer."""
 
     post: Post
     parent: Cid | None
@@ -25,7 +25,10 @@ class ThreadEntry(NamedTuple):
 
 
 def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
-    """Map names to contributions, oldest first. A reply to a surplus copy goes below the one that stays."""
+    """Return the thread's entries by comment id, oldest first.
+
+    A reply to a duplicate copy is placed below the oldest copy.
+    """
     duplicates = duplicate_copies(side)
     thread = {}
     for post_id, post in side.posts.items():
@@ -45,7 +48,7 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
 
 
 def duplicate_copies(side: Side) -> dict[Cid, Cid]:
-    """Map each further copy of an original to the oldest by the same carrier, which stays."""
+    """Map each duplicate copy of a comment to the oldest copy by the same go-between, which is kept."""
     oldest: dict[tuple[AuthorId, Cid], Cid] = {}
     duplicates = {}
     for post_id, post in side.posts.items():
@@ -57,7 +60,7 @@ def duplicate_copies(side: Side) -> dict[Cid, Cid]:
 
 
 def strip_fallback_text(comment: Comment, text: str) -> str:
-    """Take from a comment's text the speaker's name and the link to its note, which older programs need."""
+    """Remove the speaker's name and the enclosure's link from a comment's text. Older programs need them."""
     prefixes: Iterable[str] = (
         (comment.speaker + verb for verb in (ANSWER_SEPARATOR, REPLY_SEPARATOR)) if comment.speaker else ()
     )

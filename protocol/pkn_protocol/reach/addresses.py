@@ -1,4 +1,4 @@
-"""Rules for addresses that others name: which of them are dialled (SPEC, Reach)."""
+"""Rules that decide which addresses supplied by peers are safe to dial (SPEC, Reach)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _PRIVATE_RANGES = (
 _DOCUMENTATION_RANGES = tuple(
     map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32"))
 )
-"""These stand for public addresses in manuals and test networks, and lead nowhere else."""
+"""Ranges that stand for public addresses in manuals and test networks, and lead nowhere else."""
 
 
 def is_public(host: str) -> bool:
@@ -65,14 +65,14 @@ def is_ipv6(host: str) -> bool:
 
 
 def as_observed(offer: Offer, seen: str) -> Offer:
-    """Put the IPv4 address that an offer came from in place of the one that its sender has guessed."""
+    """Return an offer with its sender's guessed IPv4 address replaced by `seen`, the address it came from."""
     if not offer.port or is_ipv6(seen) or not is_public(seen):
         return offer
     return replace(offer, hosts=(seen, *filter(is_ipv6, offer.hosts))[:2])
 
 
 def punch_targets(mine: Offer, theirs: Offer) -> list[Endpoint]:
-    """List where to punch: one public address of each family that both sides have."""
+    """List the endpoints for hole punching: one public address for each IP family that both sides have."""
     if not mine.port or theirs.port < _MIN_PORT:
         return []
     # Few routers pass a packet from the inside back to the inside.
@@ -107,7 +107,10 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
 
 
 def may_follow(host: str, port: int, *, named_at: str) -> bool:
-    """Tell whether an address is dialled that a peer at another one names: it must not lie further inside."""
+    """Tell whether an IP address may be dialled that the peer at the address `named_at` supplied.
+
+    It must not be more local than the peer's own address: a public peer cannot point to a private one.
+    """
     ip, source = _parse_ip(host), _parse_ip(named_at)
     if ip is None or (port < _MIN_PORT and port != _TLS_PORT):
         return False
@@ -119,7 +122,7 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
 
 
 def may_dial_public_address(host: str, port: int, *, peer_host: str) -> bool:
-    """Tell whether a peer's public address is dialled. Its host may be a name."""
+    """Tell whether the public address that a peer announces may be dialled. Its host may be a DNS name."""
     if _parse_ip(host) is not None:
         return "%" not in host and may_follow(host, port, named_at=peer_host)
     # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.

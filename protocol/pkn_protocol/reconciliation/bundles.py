@@ -1,4 +1,4 @@
-"""What a comparison says at its second level, in messages of bounded size."""
+"""Splitting of a comparison's second level, the ids of differing rows, into messages of bounded size."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ from pkn_protocol.reconciliation.short_ids import cut
 
 _T = TypeVar("_T", bound=Group | Part | RowIds)
 _ENVELOPE_BYTES, _PERIOD_BYTES = 48, 5
-"""What a part takes beside its data, and a group for each period, at most."""
+"""The maximum overhead of a part besides its data, and of each period in a group."""
 _NAMES_PER_MESSAGE = 16_384
-"""64 KiB, which fit in beside groups."""
+"""So many row names take 64 KiB, which fit into a message beside the groups."""
 
 
 def groups_messages(
     number: int, names: bytes, groups: Sequence[Group], rest: Sequence[Part]
 ) -> Iterator[Groups | Parts]:
-    """Groups with the names of rows, and what of the groups' data found no place there."""
+    """Yield `Groups` messages with the row names and groups, then `Parts` messages with the `rest`."""
     *full_chunks, last_chunk = cut(names, _NAMES_PER_MESSAGE * NAME_BYTES) or [b""]
     for chunk in full_chunks:
         yield Groups(number, chunk, (), more=True)
@@ -47,11 +47,13 @@ def parts_messages(number: int, parts: Iterable[Part]) -> Iterator[Parts]:
 
 
 def asks_messages(number: int, asks: Sequence[IdsAsk]) -> Iterator[MoreIds]:
+    """Yield the `MoreIds` messages that carry requests for the ids of groups."""
     for start in range(0, len(asks), MAX_PARTS):
         yield MoreIds(number, tuple(asks[start : start + MAX_PARTS]), more=start + MAX_PARTS < len(asks))
 
 
 def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) -> Iterator[Lacks]:
+    """Yield the `Lacks` messages that tell the initiator which ids it is missing."""
     parts: list[Part | RowIds] = [*groups, *rows]
     for bundle, more in _split_into_bundles(parts):
         yield Lacks(
@@ -63,7 +65,7 @@ def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) 
 
 
 def _split_into_bundles(parts: Iterable[_T]) -> Iterator[tuple[list[_T], bool]]:
-    """Parts for one message each time, and whether more follow; at least one, be it empty."""
+    """Yield the parts for each message, and whether more follow. Yield at least one list, even if empty."""
     bundle: list[_T] = []
     bytes_left = MAX_DATA_BYTES
     for part in parts:

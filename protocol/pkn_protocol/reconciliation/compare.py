@@ -1,4 +1,6 @@
-"""Comparing what two sides hold: root, rows, ids (SPEC, Reconciliation). Machines without I/O.
+"""State machines, without I/O, that find the records which two peers differ in (SPEC, Reconciliation).
+
+They compare a root hash, then rows, then ids.
 
     A  compare(at, wants, root) -->
        <-- same, or stale, or rows (symbols; more of them when asked)
@@ -51,25 +53,25 @@ from pkn_protocol.records.ids import Cid, ShortId, record_cid
 from pkn_protocol.values import value_class
 
 MAX_LISTED_IDS = 1_000_000
-"""In one comparison and direction; rows that would exceed it wait for the next one."""
+"""The limit for one comparison and direction. Rows that would exceed it wait for the next comparison."""
 
 
 class NeedRows(Enum):
-    """The owner shall give all rows to `own_rows`."""
+    """An effect that asks the caller to pass all local rows to `own_rows`."""
 
     ALL = auto()
 
 
 @value_class
 class NeedIds:
-    """The owner shall give the ids of these rows to `own_ids`, newest first in each row."""
+    """An effect that asks the caller to pass the ids of `rows` to `own_ids`, newest first in each row."""
 
     rows: tuple[Key, ...]
 
 
 @value_class
 class LackingRow:
-    """Ids of one author in one scope that are held there and not here, by short id or whole.
+    """The ids, short or full, of one author's records in one scope that only the peer has.
 
     `period` is the newest of the periods that they may lie in.
     """
@@ -82,9 +84,9 @@ class LackingRow:
 
 @value_class
 class Lacking:
-    """The comparison is done: what is held there and not here, in the order to fetch it.
+    """The result of a comparison: the records that only the peer has, in the order to fetch them.
 
-    `partial`: there was too much for one comparison; another one should follow when this is fetched.
+    `partial` means that there were too many for one comparison. Another should follow after the fetch.
     """
 
     rows: tuple[LackingRow, ...]
@@ -92,7 +94,7 @@ class Lacking:
 
 
 class Ended(Enum):
-    """It ended before rows were compared."""
+    """The result of a comparison that ended before rows were compared: equal roots, or outdated wants."""
 
     SAME = auto()
     STALE = auto()
@@ -113,8 +115,12 @@ class _Phase(Enum):
 
 
 class Initiator:
-    """The side that begins. `session` is the connection's transcript, which both nonces went into; `root`
-    that of the rows of authors that both want, at the instant `at`."""
+    """The state machine of the peer that begins a comparison.
+
+    `session` is the connection's transcript, which includes both nonces. `root` covers the rows of the
+    authors that both peers want, at the instant `at`. `mine` and `yours` are the versions of the two peers'
+    wants.
+    """
 
     def __init__(
         self, number: int, *, session: bytes, at: int, mine: int, yours: int, root: ConnectionRoot
@@ -139,7 +145,10 @@ class Initiator:
         return self._compare_message
 
     def receive(self, message: Message) -> Effects:
-        """Raises ChannelError: what the message says is wrong, too much, or not to be said now."""
+        """Handle a message from the responder, and return the effects.
+
+        Raises ChannelError if the message is invalid, exceeds a limit, or is unexpected in this phase.
+        """
         match message, self._phase:
             case Same(), _Phase.ROOT:
                 return self._finish(Ended.SAME)
@@ -162,7 +171,7 @@ class Initiator:
                 raise _unexpected_message_error(message)
 
     def own_rows(self, rows: SumTable) -> Effects:
-        """The answer to `NeedRows`."""
+        """Continue with the local rows that `NeedRows` asked for."""
         _require_phase(self._phase, _Phase.OWN_ROWS)
         self._phase = _Phase.ROWS
         self._own_rows = rows
@@ -171,7 +180,7 @@ class Initiator:
         return tuple(effect for message in buffered for effect in self._on_rows(message))
 
     def own_ids(self, ids: IdTable) -> Effects:
-        """The answer to `NeedIds`."""
+        """Continue with the local ids that `NeedIds` asked for."""
         _require_phase(self._phase, _Phase.OWN_IDS)
         self._phase = _Phase.IDS
         rows = sorted(self._difference.here, key=newest_first)
@@ -214,7 +223,8 @@ class Initiator:
         for row in message.rows:
             key = (row.scope, row.author, row.period)
             ids = self._parse_ids(row.form, row.data)
-            # A row that is the same here was meant for another whose name begins alike.
+            # If this side has the row too, it was only sent because its short name collides with another
+            # row's.
             if key not in self._own_rows:
                 self._missing_rows.append(LackingRow(*key, ids))
         if message.more:
@@ -241,7 +251,10 @@ class Initiator:
 
 
 class Responder:
-    """The other side, made when `compare` arrives and the versions of both wants are right."""
+    """The state machine of the peer that answers a comparison.
+
+    It is created when `compare` arrives and names the current versions of both wants.
+    """
 
     def __init__(self, compare: Compare, *, session: bytes, root: ConnectionRoot) -> None:
         self.number = compare.number
@@ -266,7 +279,7 @@ class Responder:
         return (NeedRows.ALL,)
 
     def own_rows(self, rows: SumTable) -> Effects:
-        """The answer to `NeedRows`."""
+        """Continue with the local rows that `NeedRows` asked for."""
         _require_phase(self._phase, _Phase.OWN_ROWS)
         self._phase = _Phase.ROWS
         self._own_rows = rows
@@ -274,7 +287,10 @@ class Responder:
         return tuple(self._row_source.first())
 
     def receive(self, message: Message) -> Effects:
-        """Raises ChannelError: what the message says is wrong, too much, or not to be said now."""
+        """Handle a message from the initiator, and return the effects.
+
+        Raises ChannelError if the message is invalid, exceeds a limit, or is unexpected in this phase.
+        """
         match message, self._phase:
             case MoreRows(), _Phase.ROWS if self._row_source is not None:
                 return tuple(self._row_source.more(message))
@@ -294,7 +310,7 @@ class Responder:
                 raise _unexpected_message_error(message)
 
     def own_ids(self, ids: IdTable) -> Effects:
-        """The answer to `NeedIds`."""
+        """Continue with the local ids that `NeedIds` asked for."""
         _require_phase(self._phase, _Phase.OWN_IDS)
         self._phase = _Phase.IDS
         self._ids_only_here = {row: ids.get(row, ()) for row in self._rows_only_here}
@@ -315,7 +331,7 @@ class Responder:
         peer_rows = set(group_rows)
         if self._row_source is None:
             raise ValueError("groups before rows")
-        # Of the rows that differ those which the other side has too are in its groups.
+        # Differing rows that the initiator has too are already in its groups.
         only_here = [row for row in self._row_source.named(bytes(self._row_names)) if row not in peer_rows]
         self._rows_only_here, self._is_partial = within_limit(only_here, self._own_rows)
         self._phase = _Phase.OWN_IDS
@@ -347,7 +363,7 @@ class Responder:
 
 
 def within_limit(rows: Iterable[Key], counts: SumTable) -> tuple[tuple[Key, ...], bool]:
-    """The newest rows that have no more ids together than are compared at once; and whether some are left."""
+    """Return the newest rows with at most `MAX_LISTED_IDS` ids in total, and whether rows were left out."""
     selected: list[Key] = []
     id_budget = MAX_LISTED_IDS
     for row in sorted(rows, key=newest_first):

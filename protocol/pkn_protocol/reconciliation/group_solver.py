@@ -1,4 +1,4 @@
-"""The second level of a comparison, the responder's side: which ids differ (SPEC, Reconciliation)."""
+"""The responder's side of a comparison's second level: finding the differing ids (SPEC, Reconciliation)."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class _GroupState:
-    """One group: what the initiator says of it, and what is asked for now."""
+    """The responder's state of one group: the data from the initiator, the open request, and the result."""
 
     rows: tuple[Key, ...]
     peer_id_count: int
     form: Form
     expected_bytes: int
-    """Bytes of the form that are to come."""
+    """The number of bytes that the initiator is to send in the current `form`."""
     data: bytearray
     own_ids: list[Cid] = field(default_factory=list)
     own_short_ids: Words = field(default_factory=lambda: np.empty(0, np.uint64))
@@ -39,7 +39,9 @@ class _GroupState:
     missing_form: Form = Form.SHORT
 
     def compare_list(self, own_ids: Sequence[bytes]) -> None:
-        """What a whole list lacks, and what is lacking here; both in the order of the lists, newest first.
+        """Compare the peer's complete id list with `own_ids`, and record the ids that each side is missing.
+
+        Both results keep the order of the lists, newest first.
 
         Raises:
             ChannelError: the list holds something twice.
@@ -55,7 +57,7 @@ class _GroupState:
 
 
 class GroupSolver:
-    """Takes groups and their parts; asks for more until the differences of each are known."""
+    """Collector of the initiator's groups, which requests more data until it knows all their differences."""
 
     def __init__(self, key: bytes, most_ids: int) -> None:
         self._key = key
@@ -65,7 +67,7 @@ class GroupSolver:
         self._rows: set[Key] = set()
         self._decoder: Decoder | None = None
         self._decoder_indices: dict[int, int] = {}
-        """Of coded groups, in the decoder."""
+        """The index of each coded group's set in the decoder, by group number."""
         self._unsolved: set[int] = set()
 
     @property
@@ -74,7 +76,10 @@ class GroupSolver:
         return tuple(row for group in self._groups for row in group.rows)
 
     def take_group(self, group: Group) -> None:
-        """Raises ChannelError: more ids than are compared, or data that cannot be the first of its form."""
+        """Add a group that the initiator sent.
+
+        Raises ChannelError for too many rows or ids, or for data that cannot be the start of its form.
+        """
         rows = tuple((group.scope, group.author, period) for period in group.periods)
         self._total_ids += group.total
         if not self._rows.isdisjoint(rows) or len(set(rows)) != len(rows):
@@ -88,7 +93,7 @@ class GroupSolver:
             raise ChannelError(CloseCode.BAD_MESSAGE, "ids in a form that was not asked for")
         expected_bytes = group.total * UNIT_BYTES[group.form]
         if group.form is Form.CODE:
-            # How many come unasked is the sender's choice within this; a beginning has no further parts.
+            # The sender chooses the number of first symbols, up to a limit. They have no further parts.
             expected_bytes = len(group.data)
             if not 0 < expected_bytes <= FIRST_SYMBOLS * SYMBOL_BYTES:
                 raise ChannelError(CloseCode.BAD_MESSAGE, "a first code of no or too many symbols")
@@ -96,7 +101,7 @@ class GroupSolver:
         self._unsolved.add(len(self._groups) - 1)
 
     def take_part(self, part: Part) -> None:
-        """Raises ChannelError: data that was not asked for."""
+        """Add further data to a group. Raises ChannelError if that data was not requested."""
         if part.group not in self._unsolved:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a part of a group that was not asked for")
         group = self._groups[part.group]
@@ -105,14 +110,14 @@ class GroupSolver:
         group.data += part.data
 
     def check_whole(self) -> None:
-        """Raises ChannelError: the last message came, and something is missing."""
+        """Raise ChannelError if requested data is missing. Call this after the last message."""
         if any(
             len(self._groups[number].data) != self._groups[number].expected_bytes for number in self._unsolved
         ):
             raise ChannelError(CloseCode.BAD_MESSAGE, "fewer ids came than were asked for")
 
     def own_ids(self, ids: IdTable) -> list[IdsAsk]:
-        """The own ids of the groups' rows are known: what to ask for, nothing when all is solved."""
+        """Take the local ids of the groups' rows, and return the next requests; none if all are solved."""
         for number, group in enumerate(self._groups):
             group.own_ids = [cid for row in group.rows for cid in ids.get(row, ())]
             group.own_short_ids = shorts_of(group.own_ids)
@@ -125,7 +130,10 @@ class GroupSolver:
         return self.solve()
 
     def solve(self) -> list[IdsAsk]:
-        """All that was asked for has come: what to ask for next, nothing when all is solved."""
+        """Process the received data, and return the next requests; none if all groups are solved.
+
+        All requested data must have arrived.
+        """
         requests: list[IdsAsk] = []
         unsolved = sorted(self._unsolved)
         coded = [number for number in unsolved if self._groups[number].form is Form.CODE]
@@ -133,7 +141,7 @@ class GroupSolver:
         for number in unsolved:
             if self._groups[number].form is not Form.CODE:
                 requests += self._solve_list(number)
-        # Only now, since the next form of a group is another one.
+        # Update the groups only after both passes, since a request can change a group's form.
         for request in requests:
             group = self._groups[request.group]
             group.form, group.data = request.form, bytearray()
@@ -144,13 +152,13 @@ class GroupSolver:
         return requests
 
     def lacked_here(self) -> Iterator[tuple[tuple[Key, ...], tuple[ShortId | Cid, ...]]]:
-        """By group: its rows, and what of them the other side alone holds."""
+        """Yield each group's rows with the ids that only the peer has, if there are any."""
         for group in self._groups:
             if group.missing_here:
                 yield group.rows, group.missing_here
 
     def lacked_there(self) -> Iterator[Part]:
-        """What the other side lacks."""
+        """Yield the ids that the peer is missing, as parts of messages."""
         for number, group in enumerate(self._groups):
             if group.missing_there:
                 yield from in_parts(number, group.missing_form, group.missing_there)
@@ -193,7 +201,7 @@ class GroupSolver:
             case Form.WHOLE:
                 group.compare_list(list(map(cid_digest, group.own_ids)))
             case Form.PRINT:
-                # Equal: what made the rows differ has come, or gone, in the meantime.
+                # Equal fingerprints mean that the differing records have arrived or been deleted meanwhile.
                 if bytes(group.data) != whole_data(Form.PRINT, group.own_ids):
                     yield IdsAsk(number, Form.WHOLE)
             case Form.CODE:

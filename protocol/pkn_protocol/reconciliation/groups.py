@@ -1,7 +1,8 @@
-"""The second level of a comparison, the initiator's side: ids of the rows that differ (SPEC, Reconciliation).
+"""The initiator's side of a comparison's second level: ids of the differing rows (SPEC, Reconciliation).
 
-A group are the rows of one author in one scope; standing records make groups of their own, since they are
-wanted first. Each group has a code of its own, so that an author can spoil only their own rows.
+A group consists of the rows of one author in one scope. Standing records, such as profiles and devices, form
+separate groups, since they are needed first. Each group is encoded separately, so that an author can spoil
+only their own rows.
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from pkn_protocol.records.ids import SHORT_BYTES, Cid, cid_digest
 
 IdTable: TypeAlias = Mapping[Key, Sequence[Cid]]
 LISTED_AT_ONCE = 30
-"""Where few groups differ, one of no more ids goes as a list at once: a round trip less, or bytes."""
+"""If few groups differ, a group of up to so many ids is sent as a list. That saves a round trip or bytes."""
 _MOSTLY_NEW_RATIO, _MAX_LISTED_IF_NEW = 4, 1024
-"""If the other side can have less than a fourth of the rows, groups of up to so many ids go as lists."""
+"""If the peer can have at most a quarter of the rows, groups of up to so many ids are sent as lists."""
 UNIT_BYTES: Mapping[Form, int] = {
     Form.CODE: SYMBOL_BYTES,
     Form.SHORT: SHORT_BYTES,
@@ -34,12 +35,15 @@ UNIT_BYTES: Mapping[Form, int] = {
 
 
 def newest_first(key: Key) -> tuple[bool, int, bytes, bytes]:
-    """Sorts rows. Standing records (period 0) before all: they say whose devices are whose."""
+    """Return a sort key for rows: newest period first, but standing records (period 0) before all.
+
+    Standing records say which devices belong to whom.
+    """
     return (key[2] != 0, -key[2], key[0], key[1])
 
 
 def grouped(rows: Iterable[Key]) -> list[list[Key]]:
-    """Rows by author, scope and whether they are standing; in the order in which the groups appear."""
+    """Group rows by author, scope and whether they are standing, in order of first appearance."""
     groups: dict[tuple[bytes, bytes, bool, int], list[Key]] = {}
     sizes: dict[tuple[bytes, bytes, bool], int] = {}
     for row in rows:
@@ -51,7 +55,7 @@ def grouped(rows: Iterable[Key]) -> list[list[Key]]:
 
 
 def whole_data(form: Form, ids: Sequence[Cid]) -> bytes:
-    """All of a set of ids in a form that is no code."""
+    """Encode a complete set of ids as short ids, full digests or a fingerprint, depending on `form`."""
     match form:
         case Form.SHORT:
             return shorts_of(ids).astype("<u8").tobytes()
@@ -64,16 +68,16 @@ def whole_data(form: Form, ids: Sequence[Cid]) -> bytes:
 
 
 def in_parts(group: int, form: Form, data: bytes) -> Iterator[Part]:
-    """The data of one group, cut to fit into messages; at least one part."""
+    """Split one group's data into parts that fit into messages. Yield at least one part."""
     size = MAX_DATA_BYTES // UNIT_BYTES[form] * UNIT_BYTES[form]
     for offset in range(0, max(1, len(data)), size):
         yield Part(group, form, data[offset : offset + size])
 
 
 class GroupSource:
-    """The initiator's ids of the rows that differ.
+    """The initiator's encoder for the ids of the differing rows, which it sends in groups.
 
-    Of no more than `rows_there` of them has the other side a version of its own.
+    The peer has its own version of at most `rows_there` of these rows.
     """
 
     def __init__(self, key: bytes, rows: Sequence[Key], ids: IdTable, *, rows_there: int) -> None:
@@ -81,7 +85,7 @@ class GroupSource:
         self._ids = [[cid for row in group for cid in ids.get(row, ())] for group in self._rows]
         short_id_sets = [shorts_of(group) for group in self._ids]
         symbol_count = first_symbols(len(self._rows))
-        # What is not there at all is shortest as a list, which is as long as what is then fetched.
+        # For ids that the peer is missing altogether, a list is shortest: it names just what is then fetched.
         max_listed = (
             _list_threshold(symbol_count)
             if rows_there * _MOSTLY_NEW_RATIO > len(rows)
@@ -109,7 +113,7 @@ class GroupSource:
         return self._rows[number]
 
     def first(self) -> tuple[list[Group], list[Part]]:
-        """All groups with the beginning of their data; and what did not fit there, to follow as parts."""
+        """Return all groups with the start of their data, and the parts with the data that did not fit."""
         codes = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
         groups, rest = [], []
         for number, (rows, ids, form) in enumerate(zip(self._rows, self._ids, self._forms, strict=True)):
@@ -121,7 +125,10 @@ class GroupSource:
         return groups, rest
 
     def answer(self, asks: Sequence[IdsAsk]) -> Iterator[Part]:
-        """Raises ChannelError: a group that is not there, or asked for too often, too much, or twice."""
+        """Yield the symbols or id lists that the responder requested.
+
+        Raises ChannelError if a group is unknown, or is requested too often, for too much, or twice.
+        """
         codes = self._encode_symbols(self._accept_requests(asks))
         for request in asks:
             if request.form is Form.CODE:
@@ -132,6 +139,7 @@ class GroupSource:
                 )
 
     def _accept_requests(self, requests: Sequence[IdsAsk]) -> dict[int, int]:
+        """Validate and record requests, and return the number of symbols requested for each group."""
         symbol_counts: dict[int, int] = {}
         if len({request.group for request in requests}) != len(requests):
             raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group are asked for twice at once")
@@ -156,7 +164,7 @@ class GroupSource:
         return most_symbols(int(self._encoder.sizes[index])) - int(self._encoder.symbol_counts[index])
 
     def _encode_symbols(self, counts: Mapping[int, int]) -> dict[int, bytes]:
-        """The next symbols of groups."""
+        """Encode the next symbols of some groups. `counts` gives their number for each group."""
         counts_by_set = np.zeros(len(self._coded_groups), np.int64)
         for number, count in counts.items():
             counts_by_set[self._encoder_indices[number]] = count
@@ -170,5 +178,5 @@ class GroupSource:
 
 
 def _list_threshold(symbol_count: int) -> int:
-    """Up to how many ids a list is sent rather than so many first symbols."""
+    """Return the most ids that are sent as a list instead of `symbol_count` first symbols."""
     return min(LISTED_AT_ONCE, symbol_count * SYMBOL_BYTES // SHORT_BYTES)

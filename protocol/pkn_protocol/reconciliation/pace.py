@@ -1,6 +1,7 @@
-"""How many symbols to ask for: few round trips, few symbols too many, and never more than a list costs.
+"""Heuristics for the number of coded symbols to request in a comparison.
 
-Each program's own business: the other side sends what it is asked for, within bounds.
+They aim at few round trips and few wasted symbols, and at no more cost than a plain list. Each program may
+choose its own, since the peer sends what is requested, within bounds.
 """
 
 from __future__ import annotations
@@ -13,34 +14,40 @@ FIRST_SYMBOLS = 16
 """272 bytes: enough for some 8 differences, which is the ordinary case."""
 MIN_FIRST_SYMBOLS = 2
 FIRST_IN_ALL = 64
-"""Where many sets differ, each differs little: their first symbols share these, within the two above."""
+"""The budget of first symbols that all sets share. Where many sets differ, each differs little."""
 MAX_REQUESTS_PER_SET = 48
-"""For one set; after that its list is asked for. Honest symbols take fewer than 12."""
+"""After so many requests for symbols, a set's list is requested. Honest symbols need fewer than 12."""
 _ROUGH_ESTIMATE_SYMBOLS = 64
-"""From fewer symbols the number of differences is known within a third or so: then no more are asked for than
-there may be differences, which is too few for sure, and known better afterwards."""
+"""With fewer symbols, the estimate of the differences is only accurate to about a third.
+
+Only one symbol for each estimated difference is then requested. That is surely too few, but it improves the
+estimate.
+"""
 _SYMBOLS_PER_DIFFERENCE = 1.36
-"""Symbols a difference that suffice in nearly half of the cases."""
+"""The number of symbols per difference that suffices in nearly half of the cases."""
 _SAFETY_MARGIN, _ROUGH_SAFETY_MARGIN = 1.15, 1.6
-"""How many times more symbols than expected must cost less than the list: too few are lost beside it."""
+"""Factors on the expected cost of symbols when it is compared with a list's. Too few symbols are wasted."""
 _STEP_FRACTION, _MIN_STEP_SYMBOLS = 0.08, 8
-"""What is asked for when that did not suffice, as a part of what has come and in symbols."""
+"""The size of a follow-up request: a fraction of the symbols received so far, and its minimum."""
 _REQUESTS_BEFORE_DOUBLING = 4
-"""After so many asks the step doubles with each: a few symbols too many, and an end to round trips."""
+"""After so many requests the step doubles each time. That wastes a few symbols, but limits round trips."""
 
 
 def first_symbols(sets: int) -> int:
-    """How many symbols of each of so many sets go unasked."""
+    """Return how many symbols of each set are sent before any request, given the number of sets."""
     return max(MIN_FIRST_SYMBOLS, min(FIRST_SYMBOLS, FIRST_IN_ALL // max(sets, 1)))
 
 
 def most_symbols(total: int) -> int:
-    """How many symbols of a set of `total` items are sent at most: twice what its list costs."""
+    """Return the most symbols that are sent for a set of `total` items: twice the cost of its list."""
     return min(MAX_SYMBOLS, FIRST_SYMBOLS + 2 * total * SHORT_BYTES // SYMBOL_BYTES)
 
 
 def next_symbols(made: int, differences: float, total: int, asks: int) -> int:
-    """How many more to ask for, after so many symbols and asks, of a set of `total` items; 0: its list."""
+    """Return how many more symbols to request for a set of `total` items, or 0 to request its list.
+
+    `made` symbols have arrived after `asks` requests. `differences` is the estimated number of differences.
+    """
     is_rough = made < _ROUGH_ESTIMATE_SYMBOLS and made < differences
     step = (
         made

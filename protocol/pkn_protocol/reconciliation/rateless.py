@@ -1,9 +1,10 @@
-"""Rateless set reconciliation: symbols of many sets at once, and the differences that they tell.
+"""Rateless set reconciliation: encoding many sets as coded symbols, and decoding their differences.
 
-One side makes the symbols of its sets; the other subtracts those of its own and peels: a symbol that holds
-one item alone gives it away, and taking it out of the others leaves new ones of one item (Yang, Gilad,
-Alizadeh, SIGCOMM 2024; SPEC, Reconciliation). Sets are independent: what one of them is like costs the others
-nothing. All are worked on together, since many small sets are as usual as one large one.
+One side encodes its sets. The other subtracts the symbols of its own sets and then peels: a symbol with a
+single item reveals that item, and removing the item from the other symbols leaves new symbols with a single
+item (Yang, Gilad, Alizadeh, SIGCOMM 2024; SPEC, Reconciliation). The sets are independent, so one set's
+content costs the others nothing. All sets are processed together, since many small sets are as common as one
+large set.
 """
 
 from __future__ import annotations
@@ -21,18 +22,21 @@ from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, Symbols, advance, s
 
 Numbers: TypeAlias = NDArray[np.int64]
 MAX_PEELING_ROUNDS = 512
-"""Rounds of peeling after each arrival. Honest symbols need some tens; invented ones could make each round
-find a single item. What is left then waits for the next symbols."""
+"""The limit for each batch of received symbols. Any remaining work waits for the next batch.
+
+Honest symbols need some tens of rounds. Forged symbols could make each round find a single item.
+"""
 _ONLY_THERE, _ONLY_HERE = np.uint8(1), np.uint8(255)
-"""Counts of a symbol that holds one item: held there alone, and here alone (-1 modulo 256)."""
+"""The count of a symbol whose single item only the peer has, or only this side has (-1 modulo 256)."""
 
 
 class Encoder:
-    """Streams of symbols, one a set, each continued where it was. A set's items are distinct."""
+    """Encoder of several sets, each into its own resumable stream of symbols. A set's items are distinct."""
 
     def __init__(self, key: bytes, sets: Sequence[Words]) -> None:
         self.sizes: Numbers = np.array([len(items) for items in sets], np.int64)
         self.symbol_counts: Numbers = np.zeros(len(sets), np.int64)
+        """The number of symbols produced so far for each set."""
         self._items = np.concatenate([np.empty(0, np.uint64), *sets])
         self._checksums = siphash(key, self._items)
         self._counts = np.ones(len(self._items), np.uint8)
@@ -41,7 +45,7 @@ class Encoder:
         self._random_states = self._checksums.copy()
 
     def take(self, counts: Numbers) -> Symbols:
-        """The next symbols of each set, so many as `counts` says, those of the first set first.
+        """Return the next `counts[i]` symbols of each set i, concatenated in the order of the sets.
 
         Raises:
             ValueError: a set would have more than MAX_SYMBOLS.
@@ -74,7 +78,7 @@ class Encoder:
         indices: Words,
         states: Words,
     ) -> None:
-        """Items that take part from the index that they are at on."""
+        """Add items that go into the symbols from their current `indices` onwards."""
         self._item_sets = np.concatenate([self._item_sets, sets])
         self._items = np.concatenate([self._items, items])
         self._checksums = np.concatenate([self._checksums, checks])
@@ -84,9 +88,9 @@ class Encoder:
 
 
 class Decoder:
-    """The differences between own sets and those that symbols come from.
+    """Decoder that finds the differences between the local sets and a peer's, from the peer's symbols.
 
-    `totals` says how many items each set has there.
+    `totals` gives the size of each of the peer's sets.
     """
 
     def __init__(self, key: bytes, own: Sequence[Words], totals: Sequence[int]) -> None:
@@ -100,11 +104,11 @@ class Decoder:
 
     @property
     def lengths(self) -> Numbers:
-        """How many symbols of each set have come."""
+        """The number of symbols received for each set."""
         return self._own_encoder.symbol_counts
 
     def add(self, symbols: Symbols, counts: Numbers) -> None:
-        """Take the next symbols of each set, so many as `counts` says, and find what they tell.
+        """Add the next `counts[i]` symbols of each set i, and decode the differences that they reveal.
 
         Raises:
             ValueError: a set would have more than MAX_SYMBOLS.
@@ -129,14 +133,14 @@ class Decoder:
         self._peel()
 
     def complete(self) -> NDArray[np.bool_]:
-        """Of which sets all differences are known: no symbol holds anything any more."""
+        """Tell for each set whether all its differences are known, which leaves all its symbols empty."""
         non_empty = (self._residual.items != 0) | (self._residual.checks != 0) | (self._residual.counts != 0)
         remaining = np.bincount(self._set_of_each_slot()[non_empty], minlength=len(self.lengths))
         done: NDArray[np.bool_] = (remaining == 0) & (self.lengths > 0)
         return done
 
     def differences(self) -> tuple[list[Words], list[Words]]:
-        """By set, what is held there alone, and what is held here alone, so far."""
+        """Return for each set the items found so far that only the peer has, and that only this side has."""
         sets = np.concatenate([np.empty(0, np.int64), *(part[0] for part in self._peeled)])
         items = np.concatenate([np.empty(0, np.uint64), *(part[1] for part in self._peeled)])
         sides = np.concatenate([np.empty(0, np.uint8), *(part[2] for part in self._peeled)])
@@ -148,11 +152,11 @@ class Decoder:
         )
 
     def estimates(self) -> NDArray[np.float64]:
-        """How many differences each set has, about: from how far the symbols' counts stray.
+        """Estimate the number of differences in each set from the variance of its symbols' counts.
 
-        Given the surplus of one side, the count of symbol i has the mean s x surplus and the variance
-        s (1 - s) x differences, s being the share of items that it holds. Of a set that has no second symbol
-        only the surplus is known, which is the least that it may be.
+        Given the surplus of one side, the count of symbol i has the mean s x surplus and the variance s (1 -
+        s) x differences, where s is the share of items in that symbol. For a set with no second symbol only
+        the surplus is known, which is a lower bound.
         """
         sets = self._set_of_each_slot()
         index = (np.arange(len(sets)) - _start_offsets(self.lengths)[sets]).astype(np.float64)
@@ -188,8 +192,8 @@ class Decoder:
             )
 
     def _select_new_items(self, sets: Numbers, items: Words) -> list[int]:
-        """The places of items that were not found before, each once."""
-        # Found once more after it was taken out, the symbols were invented; they shall not go round for ever.
+        """Return the indices of the items that were not found before, and remember these items."""
+        # Only forged symbols reveal an item again after its removal. They must not cause an endless loop.
         new_indices = []
         for index, item in enumerate(zip(sets.tolist(), items.tolist(), strict=True)):
             if item not in self._seen_items:
@@ -198,7 +202,7 @@ class Decoder:
         return new_indices
 
     def _subtract_items(self, pure_slots: Numbers, sets: Numbers) -> Numbers:
-        """Take the items of symbols that hold one each out of all others; the places of those."""
+        """Subtract the items of single-item symbols from all symbols, and return the changed slots."""
         residual, starts = self._residual, _start_offsets(self.lengths)
         items, checks, sides = (
             residual.items[pure_slots],
@@ -218,7 +222,7 @@ class Decoder:
             touched.append(slots)
             indices[active], states[active] = advance(indices[active], states[active])
             active = active[indices[active] < ends[active]]
-        # Later symbols hold them too, and must be freed of them in the same way.
+        # Later symbols contain these items too, so they must be subtracted there in the same way.
         self._own_encoder.add(sets, items, checks, sides, indices, states)
         return distinct(np.concatenate([np.empty(0, np.int64), *touched]))
 
@@ -232,13 +236,13 @@ def _add_to_symbols(
 
 
 def _start_offsets(lengths: Numbers) -> Numbers:
-    """Where each part begins when parts of these lengths lie one after the other."""
+    """Return the offset of each part when parts of these lengths are concatenated."""
     starts: Numbers = np.cumsum(lengths) - lengths
     return starts
 
 
 def _expand_ranges(lengths: Numbers, starts: Numbers) -> Numbers:
-    """The places of parts of these lengths, each beginning where `starts` says, one part after the other."""
+    """Return the indices of all ranges with the given starts and lengths, concatenated."""
     indices: Numbers = np.arange(int(lengths.sum())) + np.repeat(starts - _start_offsets(lengths), lengths)
     return indices
 

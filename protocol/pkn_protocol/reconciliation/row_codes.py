@@ -1,6 +1,6 @@
-"""The first level of a comparison: which rows differ (SPEC, Reconciliation).
+"""The first level of a comparison, which finds the rows that differ (SPEC, Reconciliation).
 
-The responder tells its rows, as symbols or as a list; the initiator finds the differences.
+The responder sends its rows as coded symbols or as a list, and the initiator finds the differences.
 """
 
 from __future__ import annotations
@@ -22,14 +22,18 @@ from pkn_protocol.values import value_class
 
 @value_class
 class RowDifference:
-    """Own rows that the other side has not, or not so; and the names of the other side's, 4 bytes each."""
+    """The rows in which two peers differ.
+
+    `here` has the local rows that are missing or different at the peer. `there` has the names of the peer's
+    differing rows, 4 bytes each.
+    """
 
     here: tuple[Key, ...]
     there: bytes
 
 
 class RowSource:
-    """The responder's rows."""
+    """The responder's encoder, which sends its rows as coded symbols or as a list."""
 
     def __init__(self, number: int, key: bytes, rows: SumTable) -> None:
         self._comparison_number = number
@@ -40,12 +44,16 @@ class RowSource:
         self._has_sent_list = False
 
     def first(self) -> Iterator[Rows]:
+        """Return the first messages: the list of all rows if that is short, or else the first symbols."""
         if len(self._items) * ITEM_BYTES <= FIRST_SYMBOLS * SYMBOL_BYTES:
             return self._list_messages()
         return self._symbol_messages(FIRST_SYMBOLS)
 
     def more(self, ask: MoreRows) -> Iterator[Rows]:
-        """Raises ChannelError: asked too often, for too much, or again for what was all."""
+        """Return the messages with the requested symbols, or with the list for a count of 0.
+
+        Raises ChannelError for too many requests or symbols, or for a request after the list was sent.
+        """
         self._request_count += 1
         if self._has_sent_list or self._request_count > MAX_REQUESTS_PER_SET + 1:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows are asked for once more than can be of use")
@@ -56,7 +64,7 @@ class RowSource:
         return self._symbol_messages(ask.count)
 
     def named(self, names: bytes) -> list[Key]:
-        """The rows whose items begin with one of the names."""
+        """Return the rows whose hashes begin with one of the 4-byte `names`."""
         prefixes = np.frombuffer(names, "<u4").astype(np.uint32)
         own_prefixes = (self._items & np.uint64((1 << (8 * NAME_BYTES)) - 1)).astype(np.uint32)
         return [self._row_keys[index] for index in np.flatnonzero(are_among(own_prefixes, prefixes)).tolist()]
@@ -78,7 +86,7 @@ class RowSource:
 
 
 class RowSolver:
-    """The initiator's side: its own rows, and what comes of the other's."""
+    """The initiator's decoder, which compares the local rows with the responder's symbols or list."""
 
     def __init__(self, key: bytes, rows: SumTable) -> None:
         self._key = key
@@ -92,7 +100,10 @@ class RowSolver:
         self._request_count = 0
 
     def take(self, rows: Rows) -> RowDifference | int | None:
-        """The difference; or how many more symbols to ask for, 0 for the list; None: more messages follow.
+        """Process a `Rows` message, and return the difference if it is now known.
+
+        Otherwise return the number of further symbols to request, 0 to request the list, or None if more
+        messages follow.
 
         Raises:
             ChannelError: too many rows, another form or amount than was asked for, totals that do not agree.
@@ -104,7 +115,7 @@ class RowSolver:
         if rows.form not in (Form.CODE, Form.SHORT) or rows.total != self._peer_row_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows of another form or number")
         if self._form is None:
-            # What comes first may be either; later it is what was asked for.
+            # The first message may have either form. Later messages must have the requested form.
             self._form = rows.form
         if rows.form is not self._form:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows in another form than was asked for")

@@ -1,4 +1,4 @@
-"""Rows: what a comparison compares first, their root kept in constant time a record (SPEC, Sync).
+"""Rows, the summaries that two peers compare first, and an incremental hash over them (SPEC, Sync).
 
 A row is a period of one author in one scope, with the count and the digest of its sum. The root of a
 connection is the sum modulo 2^2048 of SHAKE-256 over its rows: like the sums of periods it changes by one
@@ -18,18 +18,20 @@ from pkn_protocol.reconciliation.siphash import ITEM_BYTES, KEY_BYTES, Words
 from pkn_protocol.reconciliation.sums import SUM_BYTES
 
 Key: TypeAlias = tuple[bytes, bytes, int]
-"""Scope, author's hash, period."""
+"""The key of a row: scope, author's hash, period."""
 RowSum: TypeAlias = tuple[int, bytes]
-"""Count, and SHA-256 of the sum."""
+"""The value of a row: the number of its records, and the SHA-256 of their sum."""
 SumTable: TypeAlias = Mapping[Key, RowSum]
-"""Rows without records are absent."""
+"""Rows by their keys. Rows without records are absent."""
 MAX_COMPARED_ROWS = 1_000_000
-"""8 MB as a list of items."""
+"""A list of so many row hashes takes 8 MB."""
 ROOT_BYTES = 16
-"""Enough because it is keyed: nobody can search for a collision beforehand."""
+"""This length suffices because the digest is keyed, so no collision can be searched for in advance."""
 NAME_BYTES = 4
-"""Of a row's item, to name a row that the other side holds: among 100,000 rows another has the same once in
-40,000 times, and then its ids go over the wire in vain."""
+"""The length of a row's name: the prefix of its hash, by which the initiator refers to a peer's row.
+
+Among 100,000 rows, one name in 40,000 also matches another row, whose ids are then sent needlessly.
+"""
 _MODULUS = 1 << (8 * SUM_BYTES)
 _KEY_DOMAIN = b"pkn compare key1"
 _ROOT_DOMAIN = b"pkn compare root"
@@ -37,11 +39,12 @@ _ROW_DOMAIN = b"pkn compare row1"
 
 
 def comparison_key(session: bytes, number: int) -> bytes:
-    """The key of one comparison on a connection, whose transcript holds the nonces of both sides."""
+    """Derive a comparison's key from the connection's transcript, which includes both sides' nonces."""
     return blake2b(number.to_bytes(8, "big"), key=session, digest_size=KEY_BYTES, person=_KEY_DOMAIN).digest()
 
 
 def row_bytes(key: Key, row: RowSum) -> bytes:
+    """Encode a row for hashing."""
     (scope, author, period), (count, digest) = key, row
     return (
         bytes((len(scope),)) + scope + author + period.to_bytes(8, "big") + count.to_bytes(8, "big") + digest
@@ -49,7 +52,7 @@ def row_bytes(key: Key, row: RowSum) -> bytes:
 
 
 def row_items(key: bytes, rows: SumTable) -> Words:
-    """The 8-byte items of rows, in the order of the table."""
+    """Hash each row to an 8-byte item for set reconciliation, in the order of the table."""
     hashed = b"".join(
         blake2b(row_bytes(row, row_sum), key=key, digest_size=ITEM_BYTES, person=_ROW_DOMAIN).digest()
         for row, row_sum in rows.items()
@@ -58,11 +61,11 @@ def row_items(key: bytes, rows: SumTable) -> Words:
 
 
 class ConnectionRoot:
-    """Root over the rows that a connection compares, at one instant (ms).
+    """An incremental hash over all rows that a connection compares, at the instant `at` in ms.
 
-    Its owner tells every change: of a record, of a floor, of a want, and of the instant. When the instant
-    moves on, the rows that change are those with a record whose time or expiry lies between the two instants.
-    `moved` takes these rows as they were and as they are.
+    The caller reports every change of a record, a floor, a want or the instant. When the instant advances, a
+    row changes if it has a record whose time or expiry lies between the two instants. `moved` takes the old
+    and new values of these rows.
     """
 
     __slots__ = ("_hash_sum", "_row_count", "at")
@@ -74,11 +77,11 @@ class ConnectionRoot:
 
     @property
     def rows(self) -> int:
-        """How many rows there are."""
+        """The number of rows."""
         return self._row_count
 
     def replace_row(self, key: Key, old: RowSum | None, new: RowSum | None) -> None:
-        """Constant time. `None` or a count of 0: the row is absent, before or from now on."""
+        """Replace a row's old value with its new one, in constant time. None or a count of 0 means absent."""
         if old is not None and old[0]:
             self._row_count -= 1
             self._hash_sum = (self._hash_sum - _hash_row(key, old)) % _MODULUS
@@ -87,29 +90,29 @@ class ConnectionRoot:
             self._hash_sum = (self._hash_sum + _hash_row(key, new)) % _MODULUS
 
     def moved(self, at: int, changes: Iterable[tuple[Key, RowSum | None, RowSum | None]]) -> None:
-        """The instant is another one: of rows that differ, each as it was and as it is."""
+        """Move to the instant `at`. `changes` has the key, old value and new value of each changed row."""
         for key, old, new in changes:
             self.replace_row(key, old, new)
         self.at = at
 
     def add(self, other: ConnectionRoot) -> None:
-        """Have the rows of another root too; they have none in common."""
+        """Add the rows of another root. The two must have no rows in common."""
         self._row_count += other._row_count
         self._hash_sum = (self._hash_sum + other._hash_sum) % _MODULUS
 
     def take(self, other: ConnectionRoot) -> None:
-        """Be without the rows of another root, which had been added."""
+        """Subtract the rows of another root, which were added before."""
         self._row_count -= other._row_count
         self._hash_sum = (self._hash_sum - other._hash_sum) % _MODULUS
 
     def digest(self, key: bytes) -> bytes:
-        """What goes over the wire, under the key of a comparison."""
+        """Return the digest that is sent to the peer, keyed with the key of a comparison."""
         encoded = self._row_count.to_bytes(8, "big") + self._hash_sum.to_bytes(SUM_BYTES, "big")
         return blake2b(encoded, key=key, digest_size=ROOT_BYTES, person=_ROOT_DOMAIN).digest()
 
 
 def root_of(rows: SumTable, at: int) -> ConnectionRoot:
-    """The root of all rows, from the start."""
+    """Compute the root of all rows from scratch."""
     value = sum(_hash_row(key, row) for key, row in rows.items() if row[0])
     return ConnectionRoot(at, sum(1 for row in rows.values() if row[0]), value % _MODULUS)
 

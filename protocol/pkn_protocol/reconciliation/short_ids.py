@@ -1,7 +1,7 @@
-"""Sets of short ids, and what stands in for them where they collide (SPEC, Reconciliation).
+"""Arrays of short ids, and the fallbacks for short ids that collide (SPEC, Reconciliation).
 
-Two ids of one author can be made to share a short id, with some 2^32 tries. Only rows of that author are
-affected then, and whole digests are sent of them.
+An author can make two of their ids share a short id, with some 2^32 tries. That affects only this author's
+rows, for which full digests are then sent.
 """
 
 from __future__ import annotations
@@ -16,14 +16,16 @@ from pkn_protocol.records.ids import Cid, ShortId, cid_digest, short_id
 
 DIGEST_BYTES = 32
 PRINT_BYTES = 16
+"""The length of the fingerprint of a set of ids."""
 
 
 def shorts_of(ids: Sequence[Cid]) -> Words:
-    """The short ids as the little-endian numbers of their bytes."""
+    """Return the short ids of records as an array of little-endian 64-bit integers."""
     return np.frombuffer(b"".join(map(short_id, ids)), "<u8").astype(np.uint64)
 
 
 def short_ids(words: Words) -> tuple[ShortId, ...]:
+    """Convert an array of 64-bit integers back to short ids."""
     return tuple(ShortId(data) for data in cut(words.astype("<u8").tobytes(), 8))
 
 
@@ -32,9 +34,10 @@ def are_distinct(words: Words) -> bool:
 
 
 def print_of(ids: Sequence[Cid]) -> bytes:
-    """What tells whether two sides hold the same ids, where short ids could not."""
+    """Return the fingerprint of a set of ids, which tells sets apart even if their short ids are equal."""
     return sha256(b"".join(sorted(map(cid_digest, ids)))).digest()[:PRINT_BYTES]
 
 
 def cut(data: bytes, size: int) -> list[bytes]:
+    """Split bytes into chunks of `size`. The last chunk may be shorter."""
     return [data[offset : offset + size] for offset in range(0, len(data), size)]

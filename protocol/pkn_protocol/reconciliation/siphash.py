@@ -1,7 +1,7 @@
 """SipHash-2-4 of many 8-byte items under one key, in numpy.
 
-Aumasson and Bernstein, "SipHash: a fast short-input PRF" (INDOCRYPT 2012). Whoever does not know the key can
-neither foresee nor steer the values.
+Aumasson and Bernstein, "SipHash: a fast short-input PRF" (INDOCRYPT 2012). Without the key, an attacker can
+neither predict nor steer the hashes.
 """
 
 from __future__ import annotations
@@ -12,17 +12,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 Words: TypeAlias = NDArray[np.uint64]
+"""An array of unsigned 64-bit integers."""
 KEY_BYTES = 16
 ITEM_BYTES = 8
 _BATCH_ITEMS = 8192
-"""Items worked on together, so that the state stays in the processor's cache."""
+"""The number of items that are hashed together, so that the state stays in the CPU's cache."""
 _COMPRESSION_ROUNDS, _FINALISATION_ROUNDS = 2, 4
 _INITIAL_STATE = (0x736F6D6570736575, 0x646F72616E646F6D, 0x6C7967656E657261, 0x7465646279746573)
 _LENGTH_WORD = np.uint64(ITEM_BYTES << 56)
 
 
 def siphash(key: bytes, items: Words) -> Words:
-    """The value of each item; item and value are the little-endian numbers of their 8 bytes.
+    """Return the hash of each item. Items and hashes are 8 bytes each, read as little-endian integers.
 
     Raises:
         ValueError: the key has not 16 bytes.

@@ -1,4 +1,4 @@
-"""Periods and sums: what two peers compare before they compare ids (SPEC, Sync).
+"""Checksums over the record ids of each period, which peers compare before they compare ids (SPEC, Sync).
 
 A period's sum is the sum modulo 2^2048 of SHAKE-256 over the ids of its records: adding and removing are
 constant work, the order does not matter, and at this width no set can be found that collides (a sum modulo
@@ -19,16 +19,17 @@ from pkn_protocol.values import value_class
 SUM_BYTES = 256
 _MODULUS = 1 << (8 * SUM_BYTES)
 STANDING_PERIOD = 0
+"""The period of standing records, such as profiles and devices, which belong to no month."""
 HOUR_MS = 3_600_000
 _DAY_MS = 24 * HOUR_MS
 MAX_AHEAD_MS = 600_000
-"""A claimed time further ahead than this is hidden until then; clocks of honest peers differ by less."""
+"""A record dated further in the future is hidden until then. Clocks of honest peers differ by less."""
 REFUSED_AHEAD_MS = 24 * HOUR_MS
-"""A claimed time further ahead than this is refused."""
+"""A record dated further in the future is refused."""
 
 
 def period_of(kind_is_standing: bool, time: int) -> int:
-    """The period of a record: 0 for standing ones, else its UTC month counted from January 1970 as 1."""
+    """Return a record's period: 0 for a standing kind, or else its UTC month, with January 1970 as 1."""
     if kind_is_standing:
         return STANDING_PERIOD
     return _month_of(time // _DAY_MS)
@@ -46,18 +47,21 @@ def record_period(record: Record) -> int:
 
 
 def comparison_instant(now_ms: int) -> int:
-    """The instant that a comparison started now names: the next full hour after the tolerance for clocks."""
+    """Return the instant at which a comparison that starts now evaluates the sums.
+
+    It is the next full hour after the tolerance for clocks.
+    """
     return ((now_ms + MAX_AHEAD_MS) // HOUR_MS + 1) * HOUR_MS
 
 
 def counts_at(time: int, expires: int | None, at: int) -> bool:
-    """Whether a valid record is part of the sums at an instant: not ahead of it, not expired by it."""
+    """Tell whether a valid record is in the sums at the instant `at`: neither dated later nor expired."""
     return time <= at and (expires is None or expires > at)
 
 
 @value_class
 class PeriodSum:
-    """How many records a period has, and the sum of their ids."""
+    """The number of records in a period, and the sum of the hashes of their ids."""
 
     count: int = 0
     value: int = 0
@@ -69,11 +73,11 @@ class PeriodSum:
         return PeriodSum(self.count - 1, (self.value - _hash_id(cid)) % _MODULUS)
 
     def changed_by(self, count: int, value: int) -> PeriodSum:
-        """With so many records more or (below zero) fewer, whose terms add up to `value`."""
+        """Return this sum with `count` more records, or fewer if negative, whose hashes add up to `value`."""
         return PeriodSum(self.count + count, (self.value + value) % _MODULUS)
 
     def digest(self) -> bytes:
-        """What goes over the wire: SHA-256 of the sum, 32 bytes."""
+        """Return the 32-byte SHA-256 of the sum, which is sent to peers."""
         return sha256(self.to_bytes()).digest()
 
     def to_bytes(self) -> bytes:

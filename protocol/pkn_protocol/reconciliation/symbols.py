@@ -1,8 +1,8 @@
-"""Coded symbols: what one is on the wire, and in which ones an item takes part (SPEC, Reconciliation).
+"""Coded symbols: their wire format, and the rule for which symbols contain an item (SPEC, Reconciliation).
 
-The code is that of Yang, Gilad and Alizadeh, "Practical Rateless Set Reconciliation" (SIGCOMM 2024): symbol i
-holds an item with probability 2 / (i + 2), so that each beginning of the endless stream is a code for as many
-differences as it is long enough for. The rule for the next index is in whole numbers alone.
+The code is that of Yang, Gilad and Alizadeh, "Practical Rateless Set Reconciliation" (SIGCOMM 2024). Symbol i
+contains an item with probability 2 / (i + 2). So every prefix of the endless stream is a code, and a longer
+prefix decodes more differences. The rule for the next index uses only integers.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.values import value_class
 
 SYMBOL_BYTES = 17
-"""Exclusive or of items 8, of their checks 8, how many they are modulo 256."""
+"""8 bytes for the XOR of the items, 8 for the XOR of their checksums, and 1 for their count modulo 256."""
 MAX_SYMBOLS = 1 << 17
-"""Of one set: enough for some 90,000 differences; 2.2 MB. Beyond it the list is sent."""
+"""The limit for one set: 2.2 MB, enough for some 90,000 differences. Beyond it the list is sent."""
 _WIRE_DTYPE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
 _MULTIPLIER = np.uint64(6364136223846793005)
 _INCREMENT = np.uint64(1442695040888963407)
@@ -32,7 +32,7 @@ _MAX_THRESHOLD = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
 
 @value_class
 class Symbols:
-    """Consecutive symbols: arrays of equal length."""
+    """A run of consecutive coded symbols, stored as three arrays of equal length."""
 
     items: Words
     checks: Words
@@ -51,7 +51,7 @@ class Symbols:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Symbols:
-        """Raises ValueError: no whole number of symbols."""
+        """Parse symbols from their wire format. Raises ValueError if the last symbol is incomplete."""
         wire = np.frombuffer(data, _WIRE_DTYPE)
         return cls(
             wire["item"].astype(np.uint64), wire["check"].astype(np.uint64), wire["count"].astype(np.uint8)
@@ -71,12 +71,12 @@ class Symbols:
 
 
 def advance(indices: Words, states: Words) -> tuple[Words, Words]:
-    """The next indices of items that are at `indices`, and their states from then on.
+    """Return for each item the index of the next symbol that contains it, and its new random state.
 
-    With u drawn from 1 to 2^24 the next index is the least j with
-    (j + 1)(j + 2) u > (i + 1)(i + 2) 2^24: an index j is passed over with probability
-    (i + 1)(i + 2) / ((j + 1)(j + 2)), the product of 1 - 2 / (k + 2) over what lies between. Indices that are
-    not below MAX_SYMBOLS come out as MAX_SYMBOLS or more, not exactly.
+    With u drawn from 1 to 2^24, the index after i is the least j with (j + 1)(j + 2) u > (i + 1)(i + 2) 2^24.
+    So an index j is skipped with probability (i + 1)(i + 2) / ((j + 1)(j + 2)), the product of 1 - 2 / (k +
+    2) over the indices between. Indices from `MAX_SYMBOLS` on are not exact, but come out as `MAX_SYMBOLS` or
+    more.
     """
     states = states * _MULTIPLIER + _INCREMENT
     random_values = (states >> _RANDOM_SHIFT) + _ONE
@@ -89,7 +89,7 @@ def advance(indices: Words, states: Words) -> tuple[Words, Words]:
 
 
 def share(index: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Of all items the part that symbol `index` holds, in the mean."""
+    """Return the expected fraction of all items that the symbol at `index` contains."""
     return 2.0 / (index + 2.0)
 
 

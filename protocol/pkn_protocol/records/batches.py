@@ -1,4 +1,4 @@
-"""The field that the records of one act share, such as an import (SPEC, Pages, Batches)."""
+"""The batch id, which all records of one bulk action, such as an import, share (SPEC, Pages, Batches)."""
 
 from __future__ import annotations
 
@@ -8,6 +8,6 @@ BATCH_FIELD, BATCH_BYTES = "batch", 8
 
 
 def batch_of(record: Record) -> bytes | None:
-    """Read the field of a version or a `place` record. A malformed one counts as absent."""
+    """Return the batch id of a version or a `place` record, or None if it is absent or malformed."""
     value = record.extra.get(BATCH_FIELD)
     return value if type(value) is bytes and len(value) == BATCH_BYTES else None

@@ -1,4 +1,4 @@
-"""The fields of each kind, both ways (SPEC, Records, Kinds): one reader and one writer a kind."""
+"""Readers and writers for the body fields of each record kind (SPEC, Records, Kinds)."""
 
 from __future__ import annotations
 
@@ -45,15 +45,15 @@ BOX_BYTES = 80
 TAG_BYTES = 16
 NONCE_BYTES = 24
 _GRANT_OWNER_FIELD = "!owner"
-"""Programs that do not know the field would take the key for one of the sender's own circles."""
+"""Marked `!`, since programs that ignored it would take the key for that of a circle of the sender."""
 _STATUS_FIELD = "!status"
-"""Programs that do not know the field would show a report of progress as an answer."""
+"""Marked `!`, since programs that ignored it would show a progress report as an answer."""
 _FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
 _MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
 
 def read_body(kind: str, fields: Fields) -> Body:
-    """Take the fields of `kind`; a kind that is not known takes none.
+    """Read the body of a record of `kind`, removing its fields from `fields`. An unknown kind removes none.
 
     Raises:
         BadField: a field is missing or wrong.
@@ -63,7 +63,7 @@ def read_body(kind: str, fields: Fields) -> Body:
 
 
 def write_body(body: Body) -> dict[str, Value]:
-    """The fields of a body as they are encoded; absent and empty ones are left out."""
+    """Return a body's fields for encoding, without absent and empty ones."""
     return _WRITERS[type(body)](body)
 
 
@@ -170,7 +170,7 @@ def _write_item(body: Item) -> dict[str, Value]:
 
 
 def inherited_fields(body: Item) -> dict[str, Any]:
-    """Select the fields that the next version takes from this one."""
+    """Select the fields of a version that the next version inherits."""
     return {name: getattr(body, name) for name, field in _ITEM_FIELDS.items() if field.is_inherited}
 
 
@@ -339,7 +339,7 @@ _ITEM_FIELDS = {
     ),
     "speaker": _FieldCodec(_lenient_reader(Fields.text, limits.MAX_REFERRAL_NAME_BYTES), is_inherited=True),
 }
-"""One row for each attribute of `Item` but the title. Its default there stands for an absent field."""
+"""The codec of each attribute of `Item` except the title. An attribute's default means an absent field."""
 _item_values = attrgetter(*_ITEM_FIELDS)
 _ITEM_DEFAULTS = _item_values(Item(""))
 

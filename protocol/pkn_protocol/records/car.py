@@ -1,6 +1,6 @@
-"""Content addressable archives: CARv1 of IPLD, a header and then blocks with their CIDs.
+"""Reading and writing of IPLD's content addressable archives (CARv1): a header, then blocks with CIDs.
 
-Bytes come from a function that is passed in, so that an archive of any size takes the memory of one block.
+The reader gets its bytes from a function, so an archive of any size needs only the memory of one block.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ from pkn_protocol.values import value_class
 
 HEADER_BYTES = 64 * 1024
 SECTION_BYTES = CID_BYTES + BLOCK_BYTES
-"""The largest block that records and payloads have, behind its CID."""
+"""The maximum size of a section: a CID, and the largest block of a record or payload."""
 _MAX_ROOTS = 1024
 _MAX_VARINT_BYTES = 9
-"""Of 7 bits each (multiformats, unsigned varint)."""
+"""Each byte carries 7 bits (multiformats, unsigned varint)."""
 _ROOTS_FIELD = b"\x65roots"
 _CAR_V2_PREFIX = b"\x0a\xa1\x67version\x02"
 """The beginning of every CARv2."""
 
 
 class BadArchive(ValueError):
-    """Bytes that are no CARv1, or that end too early; `offset` is where the damaged part begins."""
+    """Raised for data that is not a CARv1 or is truncated. `offset` is where the damaged part begins."""
 
     code = "bad-archive"
 
@@ -36,8 +36,7 @@ class BadArchive(ValueError):
 
 @value_class
 class Section:
-    """A block with its CID, as the archive has it from `offset` on; `is_valid`: the digest is that of the
-    block."""
+    """A block with its CID, found at `offset` in an archive. `is_valid` tells whether the CID matches."""
 
     cid: Cid
     block: bytes
@@ -49,23 +48,23 @@ class Section:
 
 
 def is_archive(head: bytes) -> bool:
-    """Whether a file that begins so (64 bytes or more) is a CARv1 or CARv2."""
+    """Tell whether a file is a CARv1 or CARv2, given its first 64 bytes or more."""
     return head.startswith(_CAR_V2_PREFIX) or _ROOTS_FIELD in head[1:12]
 
 
 def header_bytes(roots: Sequence[Cid]) -> bytes:
-    """Write the beginning of an archive."""
+    """Encode the header of an archive."""
     header = encode({"roots": [CidLink(root) for root in roots], "version": 1})
     return _encode_varint(len(header)) + header
 
 
 def section_bytes(cid: Cid, block: bytes) -> bytes:
-    """Write one block."""
+    """Encode one block with its CID as a section of an archive."""
     return _encode_varint(CID_BYTES + len(block)) + cid + block
 
 
 class ArchiveReader:
-    """Reader of an archive. `read` returns so many bytes, and fewer only at the end."""
+    """Streaming reader of a CARv1. `read(n)` must return n bytes, and fewer only at the end."""
 
     def __init__(self, read: Callable[[int], bytes]) -> None:
         """Read the header.
@@ -106,7 +105,7 @@ class ArchiveReader:
             yield Section(cid, data[CID_BYTES:], start)
 
     def _read_length(self, max_length: int) -> int | None:
-        """The length that stands here; None at the end."""
+        """Read a varint length, or return None at the end of the archive."""
         start, value = self.offset, 0
         for index in range(_MAX_VARINT_BYTES):
             byte = self._read(1)

@@ -1,8 +1,8 @@
-"""Canonical DAG-CBOR (IPLD), strict both ways: what decodes is the one encoding of its value.
+"""Strict encoding and decoding of canonical DAG-CBOR (IPLD), in which each value has exactly one encoding.
 
-cbor2 reads and writes CBOR, and leaves two rules to its caller: the order of keys, and the shortest form of
-lengths and integers. Any longer form makes the block longer than its value needs. So the length alone shows
-it, and nothing has to be encoded again.
+cbor2 reads and writes CBOR, but leaves two rules to its caller: the order of keys, and the shortest form of
+lengths and integers. Any longer form makes the block longer than its value needs. So the block's length
+reveals it, and nothing has to be encoded again.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pkn_protocol.records.ids import CID_BYTES, Cid
 from pkn_protocol.values import value_class
 
 MAX_NESTING_DEPTH = 16
-"""Nesting of maps and lists; deeper structures are refused before they cost anything."""
+"""The limit for nested maps and lists. Deeper structures are refused before they cost anything."""
 LARGEST_INTEGER = 2**53
 """Integers stay exact in languages whose numbers are doubles."""
 
@@ -42,21 +42,21 @@ _IS_CBOR2_5 = hasattr(cbor2, "FrozenDict")
 _REFUSED_TAGS = (0, 1, 2, 3, 4, 5, 25, 28, 29, 30, 35, 36, 37, 100, 256, 258, 260, 261, 1004, 43000, 55799)
 """Tags that cbor2 reads itself (dates, regular expressions, shared values); a record has none of them."""
 _LINK_BYTES = CID_BYTES + 5
-"""Two bytes of the tag, two of the length, the zero byte, the CID."""
+"""The size of an encoded link: two bytes for the tag, two for the length, a zero byte, and the CID."""
 _KEY_CACHE_SIZE = 256
-"""Kinds of maps whose keys are remembered; a few dozen are in use."""
+"""The number of distinct key sets that are cached. A few dozen are in use."""
 
 Value: TypeAlias = "int | bool | str | bytes | CidLink | Sequence[Value] | Mapping[str, Value]"
 
 
 class BadEncoding(ValueError):
-    """Bytes that are not the canonical encoding of an admissible value."""
+    """Raised for bytes that are not canonical DAG-CBOR, or for a value outside the data model."""
 
     code = "bad-encoding"
 
 
 def encode(value: Value) -> bytes:
-    """The canonical encoding.
+    """Return the canonical DAG-CBOR encoding of a value.
 
     Raises:
         BadEncoding: a value outside the data model (floats, None, large integers, NUL in text).
@@ -65,7 +65,7 @@ def encode(value: Value) -> bytes:
 
 
 def encode_checked(value: Value) -> bytes:
-    """The canonical encoding of a value that lies within the data model."""
+    """Encode a value that is already known to fit the data model, without validating it again."""
     return _encode(value, check=False)
 
 
@@ -82,7 +82,7 @@ def _encode(value: Value, *, check: bool) -> bytes:
 
 
 def decode(block: bytes, *, most_bytes: int, most_levels: int = MAX_NESTING_DEPTH) -> Value:
-    """The value of a block.
+    """Decode and validate a block of at most `most_bytes` bytes and `most_levels` levels of nesting.
 
     Raises:
         BadEncoding: too long, too deep, truncated, trailing bytes, not canonical, or a value outside the data
@@ -102,7 +102,7 @@ def decode(block: bytes, *, most_bytes: int, most_levels: int = MAX_NESTING_DEPT
 def _load_cbor(block: bytes) -> object:
     if _IS_CBOR2_5:
         check_heads(block)
-        # A key that stands twice shows in the length.
+        # A duplicate key is caught by the check of the block's length.
         hook: Any = lambda _decoder, tag: _read_link(tag.value, False)  # noqa: E731
         return cbor2.loads(block, tag_hook=hook, max_depth=2 * MAX_NESTING_DEPTH)
     return cbor2.loads(
@@ -117,7 +117,7 @@ def _load_cbor(block: bytes) -> object:
 
 
 def decode_checked(block: bytes) -> Any:
-    """The value of a block that `decode` has accepted before. Links stay tags.
+    """Decode, without validation, a block that `decode` has accepted before. Links remain CBOR tags.
 
     Raises:
         BadEncoding: it has been damaged since.
@@ -148,11 +148,11 @@ def _write_link(encoder: cbor2.CBOREncoder, value: object) -> None:
 
 
 _SCALAR_TYPES = frozenset({bytes, int, str})
-"""Kinds of values that hold no others."""
+"""Types of values that contain no other values."""
 
 
 def _with_sorted_keys(value: object) -> object:
-    """The same value, the keys of its maps in canonical order."""
+    """Return a copy of a value with the keys of all its maps in canonical order."""
     kind = type(value)
     if kind is dict:
         mapping = cast("dict[str, object]", value)
@@ -167,7 +167,7 @@ def _with_sorted_keys(value: object) -> object:
 
 @lru_cache(maxsize=_KEY_CACHE_SIZE)
 def _sorted_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
-    """Shorter keys first, then by their bytes, which sort as code points do."""
+    """Sort map keys canonically: by length, then by their bytes, which sort as code points do."""
     if not all(type(key) is str for key in keys):
         raise BadEncoding("a map key that is no text")
     return tuple(sorted(keys, key=lambda key: (_utf8_size(key), key)))
@@ -178,7 +178,7 @@ def _utf8_size(text: str) -> int:
 
 
 def _head_size(number: int) -> int:
-    """How many bytes a length, or an integer from 0 on, takes."""
+    """Return the number of bytes that CBOR needs for a length or a non-negative integer."""
     if number < 24:
         return 1
     if number < 1 << 8:
@@ -190,7 +190,7 @@ def _head_size(number: int) -> int:
 
 @lru_cache(maxsize=_KEY_CACHE_SIZE)
 def _measure_keys(keys: tuple[object, ...]) -> int:
-    """How many bytes the keys of a map take. Maps of one kind have the same ones.
+    """Return the encoded size of a map's keys. It is cached, since maps of one kind have the same keys.
 
     Raises:
         BadEncoding: they are no texts, or not in canonical order.
@@ -208,7 +208,7 @@ def _measure_keys(keys: tuple[object, ...]) -> int:
 
 
 def _check_and_measure(value: object, levels_left: int) -> int:
-    """Hold a value against the data model, and count the bytes of its canonical encoding.
+    """Validate a value against the data model, and return the size of its canonical encoding.
 
     Raises:
         BadEncoding: it lies outside the data model, or the keys of a map are not in order.
@@ -217,7 +217,7 @@ def _check_and_measure(value: object, levels_left: int) -> int:
 
 
 def _check_and_measure_all(values: Iterable[Any], levels_left: int) -> int:
-    # One call a container, not one a value: this runs for each record and each message.
+    # One call per container, not per value, since this runs for each record and each message.
     size = 0
     for value in values:
         # Exact types: bool is an int, and a subclass could encode as anything.

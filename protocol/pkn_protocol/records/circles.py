@@ -1,4 +1,4 @@
-"""Circles: epoch keys, sealed records, grants, proofs of membership (SPEC, Circles).
+"""Cryptography of circles: epoch keys, sealed records, grants and proofs of membership (SPEC, Circles).
 
 Randomness (nonces, epoch keys, seeds of sealed boxes) is passed in.
 """
@@ -33,13 +33,13 @@ _OPEN_PROOF_DOMAIN = b"pkn membership 2"
 _BARE_PROOF_DOMAIN = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
-"""Of a grant: the circle's name, where it is not `trusted`."""
+"""The field of a grant that names its circle, unless that is `trusted`."""
 MIN_GRANT_BOXES = 8
 """A grant is padded to a power of two, so that it tells the circle's size only roughly."""
 
 
 class CannotOpen(ValueError):
-    """A sealed record or grant that the key does not open, or that holds something else than it says."""
+    """Raised if a key does not decrypt a sealed record or grant, or if the content is not as declared."""
 
     code = "cannot-open"
 
@@ -52,22 +52,22 @@ class EpochKey:
 
     @property
     def epoch_id(self) -> bytes:
-        """The epoch's name, 32 bytes: the hash of its key, so that two epochs cannot collide."""
+        """The epoch's 32-byte id. It is the hash of the key, so two epochs cannot collide."""
         return blake2b(self.secret, digest_size=32, person=_EPOCH_DOMAIN).digest()
 
     @cached_property
     def tag(self) -> bytes:
-        """16 bytes that only members can link to the circle."""
+        """A 16-byte label for records sealed with this key. Only members can link it to the circle."""
         return _keyed_hash(self.secret, b"", TAG_BYTES, _TAG_DOMAIN)
 
 
 def circle_of_one(person: AuthorId) -> str:
-    """Name the circle whose only member beside its owner is this person."""
+    """Return the name of the circle whose only member, besides its owner, is `person`."""
     return did_key(person)
 
 
 def only_member(circle: str) -> AuthorId | None:
-    """The one member of a circle that is named after a person."""
+    """Return the single member of a circle that is named after a person, or None for any other circle."""
     try:
         return parse_did_key(circle)
     except BadId:
@@ -75,9 +75,9 @@ def only_member(circle: str) -> AuthorId | None:
 
 
 def circle_granted(grant: Record) -> str | None:
-    """The circle that a grant names; None: the trusted people of its author.
+    """Return the name of the circle that a grant is for, or None for its author's trusted people.
 
-    Earlier programs keep the field unread, and take every grant as one for trusted people.
+    Earlier programs ignore the field, and treat every grant as one for trusted people.
     """
     name = grant.extra.get(CIRCLE_FIELD)
     if not isinstance(name, str) or not 1 <= len(name.encode()) <= limits.AUDIENCE_BYTES:
@@ -86,10 +86,10 @@ def circle_granted(grant: Record) -> str | None:
 
 
 def seal_record(inner: Record, *, epoch: EpochKey, key: SigningKey, nonce: bytes) -> Record:
-    """The `sealed` record around an inner one: same author, same time, signed by the device `key`.
+    """Encrypt a record into a `sealed` record with the same author and time, signed by the device `key`.
 
-    The key of the encryption is derived from epoch key and nonce, and committed to, so that a ciphertext
-    cannot open under two keys.
+    The encryption key is derived from the epoch key and the nonce. The record commits to it, so that a
+    ciphertext cannot be opened under two keys.
 
     Raises:
         RecordError: the inner record has no audience, or is too large.
@@ -107,7 +107,7 @@ def seal_record(inner: Record, *, epoch: EpochKey, key: SigningKey, nonce: bytes
 
 
 def open_sealed(outer: Record, epoch: EpochKey) -> Record:
-    """The inner record, decoded and verified, of the author, time and expiry that the outer one says.
+    """Decrypt and verify the inner record. Its author, time and expiry must match the outer record's.
 
     Raises:
         CannotOpen: another key, or what is inside is not a valid record of that author for this audience.
@@ -121,7 +121,7 @@ def open_sealed(outer: Record, epoch: EpochKey) -> Record:
 
 
 def open_unverified(outer: Record, epoch: EpochKey) -> Record:
-    """As `open_sealed`, for a caller that verifies the signatures of many inner records together."""
+    """Decrypt like `open_sealed`, but leave the signature to a caller that verifies many records at once."""
     body = outer.body
     if not isinstance(body, Sealed) or not compare_digest(body.tag, epoch.tag):
         raise CannotOpen("not sealed under this epoch")
@@ -150,10 +150,10 @@ def grant_bodies(
     seeds: bytes,
     nonce: bytes,
 ) -> list[Grant]:
-    """The grants that give an epoch's key to the devices of its members, padded and without addresses.
+    """Build the grants that give an epoch's key to the members' devices, padded and without naming them.
 
-    `seeds`: 32 random bytes a box (see `grant_boxes`), for ephemeral keys and padding; `nonce`: 24 random
-    bytes. `earlier`: keys that members may read too, newest first.
+    `seeds` has 32 random bytes for each box (see `grant_boxes`), for ephemeral keys and padding. `nonce` has
+    24 random bytes. `earlier` has the earlier keys that members may read too, newest first.
 
     Raises:
         ValueError: too few random bytes, or a member's key that is not valid.
@@ -164,7 +164,7 @@ def grant_bodies(
     box_seeds = [seeds[offset : offset + KEY_BYTES] for offset in range(0, len(seeds), KEY_BYTES)]
     boxes = [seal_box(epoch.secret, device, seed) for device, seed in zip(members, box_seeds, strict=False)]
     boxes += [_dummy_box(seed) for seed in box_seeds[len(members) :]]
-    # In the order of their bytes: where a member's box stands says nothing about when it joined.
+    # Sort by bytes, so that the position of a member's box does not reveal when it joined.
     boxes.sort()
     earlier_secrets = b"".join(key.secret for key in earlier[: limits.EARLIER_KEYS])
     sealed_earlier = b""
@@ -189,13 +189,14 @@ def grant_bodies(
 
 
 def grant_boxes(members: int) -> int:
-    """How many boxes a grant for so many devices has: the next power of two, at least 8."""
+    """Return the number of key boxes in a grant for `members` devices: the next power of two, at least 8."""
     return max(MIN_GRANT_BOXES, 1 << max(0, members - 1).bit_length())
 
 
 def open_grant(record: Record, device: Ed25519Key) -> list[EpochKey]:
-    """The epoch's key and the earlier ones that a grant gives to a device; empty if it is not a member, or if
-    the grant has a field that must be understood and is not.
+    """Decrypt the epoch key, and then the earlier keys, that a grant gives to a device.
+
+    The list is empty if the device is not a member, or if the grant has a mandatory field that is unknown.
 
     Raises:
         CannotOpen: a box opens, but holds another key than the grant says.
@@ -235,7 +236,7 @@ def _decrypt_earlier_keys(grant: Grant, epoch: EpochKey) -> list[EpochKey]:
 
 
 def membership_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
-    """What shows, on one connection and in one direction, that its sender holds the epoch's key.
+    """Compute a proof that the sender has the epoch's key, valid for one connection and one direction.
 
     `transcript` is the handshake's hash, `role` b"client" or b"server" of the sender, so that a proof
     cannot be sent back or used elsewhere. It names no circle: only members recognise it.
@@ -244,22 +245,26 @@ def membership_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
 
 
 def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
-    """Show beside the proof of membership that records of all members are compared, not the owner's alone.
+    """Compute the proof that the sender compares all members' records, and not only the owner's.
 
-    Programs before named circles do not show it.
+    It is sent along with the proof of membership. Programs from before named circles do not send it.
     """
     return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PROOF_DOMAIN)
 
 
 def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
-    """Show an own device that a named circle's key is held without the change or roster that names it."""
+    """Compute a proof, for another of the user's devices, that the sender has only a named circle's key.
+
+    The change or roster that names the key is missing.
+    """
     return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PROOF_DOMAIN)
 
 
 def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
-    """A sealed box that libsodium's `crypto_box_seal_open` opens, with the ephemeral key made from `seed`.
+    """Encrypt a message for a device as a sealed box that libsodium's `crypto_box_seal_open` opens.
 
-    libsodium draws the ephemeral key itself; here it is passed in, as all randomness is.
+    libsodium would draw the ephemeral key itself. Here it comes from `seed`, since all randomness is passed
+    in.
 
     Raises:
         ValueError: the device key is not a valid point.
@@ -273,7 +278,7 @@ def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
 
 
 def _dummy_box(seed: bytes) -> bytes:
-    # It must look like a box to those whom it is not for: a real public key first.
+    # It must be indistinguishable from another member's box, so it begins with a real public key.
     public, secret = nacl.bindings.crypto_box_seed_keypair(seed)
     return bytes(public) + blake2b(bytes(secret), digest_size=BOX_BYTES - KEY_BYTES).digest()
 

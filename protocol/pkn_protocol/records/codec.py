@@ -1,4 +1,4 @@
-"""Blocks to records and back: decoding, the rules that join fields, signing and verifying (SPEC, Records)."""
+"""Decoding, validating, signing and verifying of records (SPEC, Records)."""
 
 from __future__ import annotations
 
@@ -50,14 +50,14 @@ SIGNATURE_DOMAIN = b"pkn record v1\n"
 _COUNTERSIGNATURE_DOMAIN = b"pkn device v1\n"
 _TIME_BYTES = 8
 _SIGNATURE_PREFIX = b"\x63sig\x58\x40"
-"""The name of the field and the head of its 64 bytes (RFC 8949, section 3)."""
+"""The encoded key `sig`, and the CBOR head of its 64-byte value (RFC 8949, section 3)."""
 _ZERO_SIGNATURE = bytes(SIGNATURE_BYTES)
 _MAX_ONE_BYTE_MAP_HEAD = 0xB7
-"""The head of a map of 23 fields: up to here it is one byte, which counts them."""
+"""The CBOR head of a map of 23 fields. Up to this size the head is one byte, which includes the count."""
 
 
 def decode_record(block: bytes) -> Record:
-    """The record in a signed block; its signature is not checked here (see `verify_record`).
+    """Decode the record in a signed block, without checking its signature (see `verify_record`).
 
     Raises:
         BadEncoding: not canonical DAG-CBOR, or too long or deep.
@@ -68,7 +68,7 @@ def decode_record(block: bytes) -> Record:
 
 
 def glance_at(block: bytes) -> tuple[AuthorId, str, int]:
-    """Read author, kind and claimed date of a record that has been checked before, in a sixth of the time."""
+    """Read only the author, kind and claimed date of a validated record, six times as fast as decoding."""
     fields = decode_checked(block)
     return fields["author"], fields["kind"], fields.get("dated", fields["time"])
 
@@ -101,7 +101,7 @@ def _build_record(value: Value, block: bytes) -> Record:
 
 
 def verify_record(record: Record) -> None:
-    """Check the signature, and for a `device` record the countersignature too; costly, so for a thread.
+    """Check a record's signature, and a `device` record's countersignature. This is slow, so use a thread.
 
     Raises:
         BadSignature: one of them is not valid under the strict rules.
@@ -111,7 +111,7 @@ def verify_record(record: Record) -> None:
 
 
 def signatures_of(record: Record) -> list[Signed]:
-    """What has to be verified of a record: its signature, then the countersignature of a device."""
+    """List the signatures to verify: the record's own, then the countersignature of a `device` record."""
     signatures = [Signed(record.by, SIGNATURE_DOMAIN + _unsigned_block(record), record.signature)]
     if isinstance(record.body, Device):
         message = _countersigned_message(record.author, record.body.device, record.time)
@@ -120,7 +120,7 @@ def signatures_of(record: Record) -> list[Signed]:
 
 
 def check_signatures(record: Record, valid: Sequence[bool]) -> None:
-    """Judge by which of `signatures_of` a record were found to be valid.
+    """Accept or reject a record, given in `valid` the result of verifying each of its `signatures_of`.
 
     Raises:
         BadSignature: one of them was not.
@@ -159,7 +159,7 @@ def sign_record(
     replaces: tuple[Cid, ...] = (),
     extra: dict[str, Value] | None = None,
 ) -> Record:
-    """Build, sign and check a record; what a peer would refuse is refused here.
+    """Build, sign and validate a record. A record that a peer would refuse is refused here.
 
     Raises:
         RecordError, BadEncoding: the fields do not make a valid record.
@@ -201,7 +201,7 @@ def sign_record(
 
 
 def countersign_device(author: AuthorId, device_key: SigningKey, time: int) -> bytes:
-    """The device's half of its `device` record."""
+    """Return the signature by which a device agrees to its `device` record."""
     return device_key.sign(_countersigned_message(author, DeviceId(device_key.public), time))
 
 
@@ -210,7 +210,7 @@ def _countersigned_message(author: AuthorId, device: DeviceId, time: int) -> byt
 
 
 def _unsigned_block(record: Record) -> bytes:
-    """The canonical encoding of a record without its signature."""
+    """Return the canonical encoding of a record without its signature."""
     block = record.block
     offset = _find_signature(block, record.signature)
     if offset is not None:
@@ -223,10 +223,10 @@ def _unsigned_block(record: Record) -> bytes:
 
 
 def _find_signature(block: bytes, signature: bytes) -> int | None:
-    """Where the field of the signature stands; None where only decoding can tell.
+    """Return the offset of the signature field in a block, or None if only decoding can tell.
 
-    The order of the other fields is the same without this one. So where these bytes occur once, cutting them
-    out is much quicker than to encode again.
+    Removing this field does not change the order of the others. So if its bytes occur only once, cutting them
+    out is much faster than encoding again.
     """
     if block[0] > _MAX_ONE_BYTE_MAP_HEAD:
         return None

@@ -1,6 +1,6 @@
-"""Records that tell which files a device has, and whose turn it is to copy one (SPEC, Keeping, Copies).
+"""Records that list the files on a device, and the rule for which member copies one (SPEC, Keeping, Copies).
 
-Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from pkn_protocol.records.model import Record
 
 KIND = "copies"
 HOLDERS = 3
-"""Members who keep each file, beside its author."""
+"""The number of members, besides its author, who keep a copy of each file."""
 
 
 def copies_fields(versions: Iterable[Cid], *, held: bool) -> list[dict[str, Value]]:
-    """Make the fields of the records that say that these files are here, or no longer."""
+    """Build the fields of the records that declare files as stored on this device (`held`), or as removed."""
     return [{"ids": id_list, "held": held} for id_list in packed_ids(versions)]
 
 
 def read_copies(record: Record) -> dict[Cid, bool]:
-    """Read a record of this kind; empty if it breaks a rule."""
+    """Read a `copies` record: for each file version, whether the device stores it. Empty if malformed."""
     fields = Fields(dict(record.extra))
     try:
         return dict.fromkeys(read_ids(fields), fields.flag("held"))
@@ -34,17 +34,21 @@ def read_copies(record: Record) -> dict[Cid, bool]:
 
 
 def holder_hash(member: AuthorId, payload: Cid) -> bytes:
+    """Return the hash that ranks a member among the possible holders of a file."""
     return blake2b(member + payload, digest_size=8, person=b"pkn file holder1").digest()
 
 
 def rank_among(people: Iterable[AuthorId], me: AuthorId, payload: Cid) -> int:
-    """Count the people who come before one in the order for a file (rendezvous hashing)."""
+    """Count the people who rank before `me` as holders of a file (rendezvous hashing)."""
     own_hash = holder_hash(me, payload)
     return sum(holder_hash(person, payload) < own_hash for person in people)
 
 
 def turns_to_wait(me: AuthorId, payload: Cid, members: Set[AuthorId], holders: Set[AuthorId]) -> int | None:
-    """Return the turns after which a member copies a file, if at all. `members` are all but its author."""
+    """Return how many turns `me` waits before copying a file, or None if `me` need not copy it.
+
+    `members` are all members except the file's author.
+    """
     missing = HOLDERS - len(holders)
     if missing <= 0 or me in holders or me not in members:
         return None

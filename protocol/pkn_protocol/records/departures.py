@@ -1,6 +1,6 @@
-"""Records that list what stays valid of a circle's former member (SPEC, Keeping a circle's work).
+"""Departures, which list a former member's records that stay valid (SPEC, Keeping a circle's work).
 
-Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ _MAX_PARTS = 65_535
 
 @value_class
 class DeparturePart:
-    """One of `parts` records. The person's records up to `floor`, in ms since 1970, need not be listed."""
+    """One of the `parts` records of a departure. `ids` lists records of `person` that stay valid.
+
+    The person's records up to the time `floor`, in ms since 1970, need not be listed.
+    """
 
     record: Record
     person: AuthorId
@@ -46,7 +49,7 @@ def departure_fields(
 
 
 def departure_part(record: Record) -> DeparturePart | None:
-    """Read a record of this kind; None if it breaks a rule."""
+    """Parse a `departure` record, or return None if it is malformed."""
     fields = Fields(dict(record.extra))
     try:
         return DeparturePart(
@@ -62,7 +65,10 @@ def departure_part(record: Record) -> DeparturePart | None:
 
 
 def listed_from(parts: Collection[DeparturePart]) -> int | None:
-    """Return the time from which on a person's records must be listed; None without a complete departure."""
+    """Return the time from which a former member's records are valid only if a departure lists them.
+
+    Return None if no departure has all its parts.
+    """
     part_counts = Counter((part.record.by, part.record.time, part.parts) for part in parts)
     if all(count < expected for (_, _, expected), count in part_counts.items()):
         return None

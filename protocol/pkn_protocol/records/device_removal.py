@@ -1,7 +1,7 @@
 """Removal of a device: retractions of its key that list its valid records (SPEC, Removing a device).
 
-Each retraction has the bytes of its payload in it. So the list travels wherever records do: through programs
-that do not know what it means, in bundles and in backups.
+Each retraction contains the bytes of its payload. So the list travels wherever records do: through programs
+that do not understand it, in bundles and in backups.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from pkn_protocol.values import value_class
 
 LIST_TYPE = "application/vnd.pkn.ids"
 IDS_PER_PART = 480
-"""Their digests leave 1,024 bytes of a record for its other fields."""
+"""The digests of so many ids leave 1,024 bytes of a record for its other fields."""
 _DIGEST_BYTES = 32
 
 
 @value_class
 class RemovalPart:
-    """One of the `parts` retractions of a removal, with the ids that it keeps valid."""
+    """One of the `parts` retractions that remove a device, with the ids of the records that stay valid."""
 
     parts: int
     remaining: tuple[Cid, ...]
@@ -37,8 +37,10 @@ def removal_records(
     time: int,
     ids_per_part: int = IDS_PER_PART,
 ) -> list[Record]:
-    """Sign the retractions that remove a device. The first lists nothing, so that it is small enough to go
-    along with grants."""
+    """Sign the retractions that remove a device, and that keep its `remaining` records valid.
+
+    The first lists no ids, so that it is small enough to be sent along with grants.
+    """
     digests = sorted({cid_digest(cid) for cid in remaining})
     id_lists = [
         b"".join(digests[offset : offset + ids_per_part]) for offset in range(0, len(digests), ids_per_part)

@@ -1,6 +1,6 @@
-"""Records that delete versions and remarks (SPEC, Pages, Erasing).
+"""Drops, the records that delete versions and remarks (SPEC, Pages, Erasing).
 
-Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
 
 from __future__ import annotations
@@ -22,7 +22,11 @@ KIND = "drop"
 
 @value_class
 class Drop:
-    """A drop of the records in `replaces`. The version `about` stays, and follows them and `over`."""
+    """A parsed `drop` record, which deletes the records in its `replaces`.
+
+    `about` is the version that survives. It follows the deleted versions, and their predecessors in `over`.
+    `cleaned` is the erasure level. These names are those of the record's fields.
+    """
 
     record: Record
     about: Cid | None
@@ -33,12 +37,16 @@ class Drop:
 
     @property
     def claimed_owner(self) -> AuthorId | None:
-        """The item's owner by this record. In a drop without `owner`, an author names only own versions."""
+        """The item's owner according to this drop.
+
+        A drop without `owner` lists only its author's own versions. So its author is the owner if it lists
+        the first version.
+        """
         return self.owner or (self.record.author if self.record.item in self.record.replaces else None)
 
 
 def read_drop(record: Record) -> Drop:
-    """Read a record of this kind. A malformed field counts as absent."""
+    """Parse a `drop` record. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
     over = fields.added("over", Fields.records, REPLACES)
     return Drop(
@@ -68,5 +76,5 @@ def drop_fields(
 
 
 def in_drops(versions: Sequence[Cid]) -> list[tuple[Cid, ...]]:
-    """Divide versions into the `replaces` of as few records as possible."""
+    """Split version ids into as few chunks as possible that each fit into one drop's `replaces`."""
     return [tuple(versions[start : start + REPLACES]) for start in range(0, len(versions), REPLACES)]

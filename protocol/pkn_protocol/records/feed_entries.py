@@ -1,4 +1,4 @@
-"""The field by which an author's other devices know a feed's entry (SPEC, Devices, Feeds)."""
+"""The field by which an author's other devices recognise a feed entry's bookmark (SPEC, Devices, Feeds)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _MAX_ADDRESS_BYTES = 3 * 1024
 
 @value_class
 class FeedEntryInfo:
-    """`feed` is the feed's first address. An enclosure has an address, a media type and a size."""
+    """The identity of the feed entry that a private bookmark was created from.
+
+    `feed` is the feed's first address. Each enclosure has an address, a media type and a size.
+    """
 
     feed: str
     guid: bytes
@@ -22,6 +25,7 @@ class FeedEntryInfo:
     enclosures: tuple[tuple[str, str, int], ...] = ()
 
     def to_field(self) -> list[Value]:
+        """Encode the field, without enclosures that do not fit. It is empty if `feed` is too long."""
         fields: list[Value] = [self.feed, self.guid, self.address or b"", self.digest]
         if (bytes_left := _MAX_ADDRESS_BYTES - len(self.feed.encode())) < 0:
             return []

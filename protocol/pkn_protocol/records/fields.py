@@ -1,4 +1,4 @@
-"""Reading the fields of a decoded map: each taken once, typed, bounded; the rest stays as unknown."""
+"""Type-checked and bounded reading of the fields of a decoded CBOR map."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ T = TypeVar("T")
 
 
 class RecordError(ValueError):
-    """A block that is no valid record; `code` is stable, the text says what was wrong."""
+    """Raised for a block that is not a valid record. `code` is stable, and the message says what is wrong."""
 
     code = "bad-record"
 
 
 class BadField(RecordError):
-    """A field is missing, of a wrong type, or beyond its limit."""
+    """Raised if a field is missing, has the wrong type, or exceeds its limit."""
 
     code = "bad-field"
 
 
 class TooNew(RecordError):
-    """A record of a later format version."""
+    """Raised for a record of a later format version."""
 
     code = "too-new"
 
@@ -36,19 +36,22 @@ class BadSignature(RecordError):
 
 
 class InvalidKey(RecordError):
-    """A record about a key that is no valid Ed25519 key.
+    """Raised for a record that names an invalid Ed25519 key.
 
-    Earlier programs take such records. A peer that passes one on has done nothing wrong.
+    Earlier programs accept such records, so a peer that passes one on has done nothing wrong.
     """
 
     code = "invalid-key"
 
 
 class Fields:
-    """The fields of one map; every `take` removes the field, `rest` is what nobody took."""
+    """A validating reader of one map. Reading a field removes it, so `rest` keeps the unread fields.
+
+    `least` and `most` bound an integer, a length in bytes, or the number of a list's entries.
+    """
 
     def __init__(self, value: Value) -> None:
-        # Asked of the exact type first: of an abstract one it takes ten times as long.
+        # Test the exact type first, since a test for an abstract type takes ten times as long.
         if type(value) is not dict and not isinstance(value, Mapping):
             raise BadField("not a map")
         self.rest = dict(value)
@@ -57,7 +60,11 @@ class Fields:
         return self.rest.pop(name, None)
 
     def added(self, name: str, read: Callable[[Fields, str, int], T], most: int) -> T | None:
-        """Take a field in which earlier programs accept any value. A malformed one stays unknown."""
+        """Read a field that was added to the format later, and tolerate a malformed value.
+
+        Earlier programs accept any value there. So a malformed value raises no error, and stays in `rest` as
+        an unknown field.
+        """
         if name not in self.rest:
             return None
         value = self.rest[name]
@@ -101,10 +108,14 @@ class Fields:
         return None if value is None else checked_record(value, name)
 
     def record(self, name: str) -> Cid:
+        """Read a field that links to a record, and return the record's id."""
         return checked_record(self.rest.pop(name, None), name)
 
     def records(self, name: str, most: int) -> tuple[Cid, ...]:
-        """Distinct links; an absent field is none, an empty list has another encoding and is refused."""
+        """Read a list of distinct record ids. An absent field gives none.
+
+        An empty list is refused, since it would be a second encoding of the same value.
+        """
         if name not in self.rest:
             return ()
         return tuple(checked_record(value, name) for value in self._take_distinct_list(name, most))

@@ -1,6 +1,6 @@
-"""Private records with the comments that were left out of a text (SPEC, Records, Hidden comments).
+"""Private records with the hidden comments that were removed from a text (SPEC, Records, Hidden comments).
 
-Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ KIND = "hidden"
 PART_BYTES = 14 * 1024
 """Leaves room for the other fields in a record that is to be sealed."""
 Insertion = tuple[int, bytes]
-"""An offset in the shared content, and the bytes that its author has there."""
+"""An offset in the shared content, and the hidden bytes that belong there in the author's text."""
 _INSERTION_HEADER = struct.Struct(">QI")
 
 
 def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str, Value]]:
-    """Make the fields of the records that hold the comments of one version."""
+    """Build the fields of the records that store the hidden comments of the version `about`."""
     data = b"".join(_INSERTION_HEADER.pack(offset, len(text)) + text for offset, text in insertions)
     parts = [data[offset : offset + PART_BYTES] for offset in range(0, len(data), PART_BYTES)]
     return [
@@ -32,7 +32,7 @@ def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str,
 
 
 def read_insertions(records: Iterable[Record]) -> list[Insertion]:
-    """Join the records of one version; empty while a part is missing or wrong."""
+    """Read one version's hidden comments from its records. Return none if a part is missing or malformed."""
     fields_by_part = {
         part: record.extra for record in records if isinstance(part := record.extra.get("part"), int)
     }
@@ -53,7 +53,7 @@ def read_insertions(records: Iterable[Record]) -> list[Insertion]:
 
 
 def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
-    """Put comments back into a content, or into its beginning."""
+    """Return the shared content, or a prefix of it, with its hidden comments put back."""
     parts, copied_to = [], 0
     for offset, text in insertions:
         if copied_to <= offset <= len(shared):

@@ -8,12 +8,12 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import Cid, cid_digest, record_cid
 
 IDS_PER_LIST = 440
-"""Their digests leave 1,280 bytes of an inner record for its other fields."""
+"""The digests of so many ids leave 1,280 bytes of an inner record for its other fields."""
 _DIGEST_BYTES = 32
 
 
 def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
-    """Divide ids into as few lists as possible."""
+    """Pack the sorted digests of record ids into as few byte strings as possible, one for each record."""
     digests = sorted({cid_digest(cid) for cid in ids})
     return [
         b"".join(digests[offset : offset + IDS_PER_LIST]) for offset in range(0, len(digests), IDS_PER_LIST)
@@ -21,7 +21,7 @@ def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
 
 
 def read_ids(fields: Fields) -> tuple[Cid, ...]:
-    """Take the field `ids`. Raises BadField."""
+    """Read the record ids packed in the field `ids`. Raises BadField if it is malformed."""
     data = fields.bytes("ids", 0, IDS_PER_LIST * _DIGEST_BYTES)
     if len(data) % _DIGEST_BYTES:
         raise BadField("ids: a digest is cut off")

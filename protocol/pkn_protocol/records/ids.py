@@ -1,7 +1,7 @@
-"""Names of things: CIDs of blocks and records, keys of authors and devices, and their text forms.
+"""Identifiers: CIDs of blocks and records, keys of authors and devices, and their text forms.
 
-Bytes inside, text at the edges. CIDs are CIDv1 with sha2-256 (multiformats CID specification); authors are
-shown as did:key (W3C CCG did:key, Ed25519 multicodec 0xed01, base58btc).
+The code uses bytes internally, and text for input and output. CIDs are CIDv1 with sha2-256 (multiformats CID
+specification). Authors are shown as did:key (W3C CCG did:key, Ed25519 multicodec 0xed01, base58btc).
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from typing import NewType
 import base58
 
 Cid = NewType("Cid", bytes)
-"""36 bytes: version, codec, hash function, length, digest."""
+"""A content identifier of 36 bytes: version, codec, hash function, length, digest."""
 AuthorId = NewType("AuthorId", bytes)
 """32 bytes: the Ed25519 public key of a person."""
 DeviceId = NewType("DeviceId", bytes)
 """32 bytes: the Ed25519 public key of a machine."""
 
 ShortId = NewType("ShortId", bytes)
-"""8 bytes: the first of a record id's digest. Names a record of a known author."""
+"""The first 8 bytes of a record id's digest. They identify a record of a known author."""
 
 CID_BYTES = 36
 SHORT_BYTES = 8
@@ -32,7 +32,7 @@ _CID_TEXT_CHARS = 59
 _BASE32 = "abcdefghijklmnopqrstuvwxyz234567"
 _BASE32_TO_INT_DIGITS = str.maketrans(_BASE32, "0123456789abcdefghijklmnopqrstuv")
 _PADDING_BITS = 2
-"""58 characters of 5 bits hold 36 bytes and these, which are zero (RFC 4648, section 3.5)."""
+"""58 characters of 5 bits encode 36 bytes and so many zero bits (RFC 4648, section 3.5)."""
 _DID_PREFIX = "did:key:z"
 _ED25519_MULTICODEC = b"\xed\x01"
 # 34 bytes never need more than 48 characters of base58; a longer text is no key and is not even decoded.
@@ -40,18 +40,18 @@ _MAX_DID_CHARS = len(_DID_PREFIX) + 48
 
 
 class BadId(ValueError):
-    """A text or bytes that name nothing: not a CID or did:key of the kinds used here."""
+    """Raised for text or bytes that are not a CID or did:key of the kinds that pkn uses."""
 
     code = "bad-id"
 
 
 def dag_cbor_cid(block: bytes) -> Cid:
-    """The CID of a DAG-CBOR block: a record or a manifest."""
+    """Compute the CID of a DAG-CBOR block, which is a record or a manifest."""
     return Cid(_DAG_CBOR_PREFIX + sha256(block).digest())
 
 
 def raw_cid(block: bytes) -> Cid:
-    """The CID of a raw block: a leaf of a payload."""
+    """Compute the CID of a raw block, which is a leaf of a payload."""
     return Cid(_RAW_PREFIX + sha256(block).digest())
 
 
@@ -64,7 +64,7 @@ def is_raw_cid(value: bytes) -> bool:
 
 
 def record_cid(digest: bytes) -> Cid:
-    """The id of a record by its digest of 32 bytes."""
+    """Build a record's id from its 32-byte digest."""
     return Cid(_DAG_CBOR_PREFIX + digest)
 
 
@@ -73,30 +73,30 @@ def short_id(cid: Cid) -> ShortId:
 
 
 def short_id_range(short: ShortId) -> tuple[bytes, bytes]:
-    """The least bytes that a record's id with this short id may be, and the greatest."""
+    """Return the lowest and the highest record id that have this short id."""
     suffix_bytes = 32 - SHORT_BYTES
     return _DAG_CBOR_PREFIX + short + bytes(suffix_bytes), _DAG_CBOR_PREFIX + short + b"\xff" * suffix_bytes
 
 
 def cid_digest(cid: Cid) -> bytes:
-    """The 32 bytes of sha2-256 in a CID."""
+    """Return the 32-byte sha2-256 digest in a CID."""
     return cid[4:]
 
 
 def matches(cid: Cid, block: bytes) -> bool:
-    """Whether a block is the one that its CID names."""
+    """Tell whether a block's hash equals the digest in a CID."""
     return cid[4:] == sha256(block).digest()
 
 
 @lru_cache(maxsize=4096)
 def cid_text(cid: Cid) -> str:
-    """The text form: base32, lower case, without padding, multibase prefix `b` (59 characters)."""
-    # A block's name is needed a dozen times while it is fetched, and the library's encoder is slow.
+    """Format a CID as 59 characters: the multibase prefix `b`, then lower-case base32 without padding."""
+    # Cached, since a block's id is formatted a dozen times during a fetch, and the library's encoder is slow.
     return "b" + b32encode(cid).decode("ascii").lower().rstrip("=")
 
 
 def parse_cid(text: str) -> Cid:
-    """The CID of a text form.
+    """Parse the text form of a CID.
 
     Raises:
         BadId: not base32 of a CIDv1 with codec dag-cbor or raw and sha2-256, or not in its one spelling.
@@ -115,12 +115,12 @@ def parse_cid(text: str) -> Cid:
 
 @lru_cache(maxsize=4096)
 def did_key(key: bytes) -> str:
-    """The did:key of an Ed25519 public key of 32 bytes."""
+    """Format a 32-byte Ed25519 public key as a did:key."""
     return _DID_PREFIX + base58.b58encode(_ED25519_MULTICODEC + key).decode("ascii")
 
 
 def parse_did_key(text: str) -> AuthorId:
-    """The public key of a did:key.
+    """Parse a did:key, and return its public key.
 
     Raises:
         BadId: another DID method, another kind of key, or not base58btc.

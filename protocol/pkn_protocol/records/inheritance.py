@@ -1,4 +1,4 @@
-"""Fields that a version takes from those it replaces, because earlier programs drop them in an edit."""
+"""Inheritance of fields from replaced versions, needed because earlier programs omit them in an edit."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ def inherited(
     by: bytes | None = None,
     parents: Mapping[Cid, Sequence[Cid]] | None = None,
 ) -> T | None:
-    """Find a field's value at some versions. `by`: only this author's values count.
+    """Find the value that a field has at `heads`, whether they set it or inherit it from earlier versions.
 
-    Of concurrent values the one that was set last wins. `parents` is an ancestry that has further versions.
+    Of concurrent values the one that was set last wins. With `by`, only that author's values count. `parents`
+    may give an ancestry that includes versions beyond `versions`.
     """
     explicit_values = {
         version.id: (version.time, value)

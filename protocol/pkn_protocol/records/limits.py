@@ -1,4 +1,4 @@
-"""Limits of records (SPEC, Records). Lengths of text are in bytes of UTF-8.
+"""The maximum sizes and counts of record fields (SPEC, Records). Lengths of text are in bytes of UTF-8.
 
 They are part of the format: a record beyond one is invalid everywhere, so they can grow only with `v`.
 """
@@ -6,9 +6,9 @@ They are part of the format: a record beyond one is invalid everywhere, so they 
 from __future__ import annotations
 
 RECORD_BYTES = 16 * 1024
-"""A whole signed block: small enough to gossip, to keep by the hundred thousand, and for one WAL page run."""
+"""The limit for a signed block: small enough to gossip, to store in bulk, and for one WAL page run."""
 INNER_BYTES = 15 * 1024
-"""A record to be sealed: the sealed record around it must stay within RECORD_BYTES."""
+"""The limit for a record to be sealed, since the sealed record around it must fit into `RECORD_BYTES`."""
 
 TITLE_BYTES = 512
 NAME_BYTES = 512
@@ -26,21 +26,23 @@ SKETCH_BYTES = 6 * 1024
 PATH_BYTES = 1024
 MAX_RANK_BYTES = 64
 EARLIER_ITEMS = 16
+"""The limit for the ids of superseded items in the field `was`."""
 MAX_FORMER_NAMES = 8
 MAX_TRASHED_HEADS = 64
 MENTIONS = 32
 LINKS = 64
 REPLACES = 16
+"""The limit for the record ids in the field `replaces`."""
 VECTORS = 2
 VECTOR_BYTES = 1024
 MODEL_BYTES = 64
 TEXT_BYTES = 8 * 1024
-"""A comment, or the note of a share; longer thoughts are items."""
+"""The limit for a comment, or the note of a share. Longer texts are items."""
 MAX_REFERRAL_NAME_BYTES = 64
-"""A name beside a passed-on question or answer. It fits on a button."""
+"""The limit for a person's name beside a passed-on question or answer. It fits on a button."""
 MAX_QUOTE_BYTES = 1024
 MAX_QUOTE_CONTEXT_BYTES = 64
-"""On each side of a quoted passage: some ten words."""
+"""The limit for the context on each side of a quoted passage, about ten words."""
 DESCRIPTION_BYTES = 2048
 KIND_BYTES = 32
 AUDIENCE_BYTES = 64
@@ -53,8 +55,8 @@ GRANT_BOXES = 128
 EARLIER_KEYS = 64
 """Earlier epoch keys in one grant; older ones are found through the grants of those epochs."""
 TIME_MOST = 2**48
-"""Milliseconds: some 8,900 years."""
+"""The greatest time in milliseconds, some 8,900 years."""
 MAX_CO_WRITERS = 32
-"""Co-writers that one version names."""
+"""The limit for the co-writers that one version names."""
 DRAFT_FIELD_SIZES = range(8, 8 + 12 * 64 + 1, 12)
-"""Bytes of the field `draft`: a key, and the last batches of up to 64 tabs."""
+"""The valid sizes of the field `draft`, which has a key and the last batches of up to 64 tabs."""

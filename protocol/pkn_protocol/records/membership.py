@@ -1,6 +1,6 @@
-"""The members of a named circle whose owner changes it on several devices (SPEC, Devices, Circles).
+"""Merging of a named circle's members if its owner edits them on several devices (SPEC, Devices, Circles).
 
-Each roster says when its members joined and when others left. Of each person the latest word counts.
+Each roster says when its members joined and when others left. For each person the latest event wins.
 """
 
 from __future__ import annotations
@@ -16,26 +16,29 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
 MAX_MEMBERS = 50
-"""People beside the owner: their keys fit into each grant, and the marks of as many who left."""
+"""The limit for members besides the owner. Their keys, and as many hashes of former ones, fit in a grant."""
 _TIME_BYTES, _PERSON_HASH_BYTES = 6, 8
 
 
 @value_class
 class Membership:
-    """Times in ms since 1970: `joined` by member, `left` by the mark of a former one."""
+    """The times, in ms since 1970, at which a circle's members joined and its former members left.
+
+    The keys of `left` are the hashes that `mark` returns.
+    """
 
     joined: Mapping[AuthorId, int] = field(default_factory=dict)
     left: Mapping[bytes, int] = field(default_factory=dict)
 
     def changed(self, before: Collection[AuthorId], after: Collection[AuthorId], time: int) -> Membership:
-        """Note that the owner changes the members at a time."""
+        """Return the membership after the owner changes the members from `before` to `after` at `time`."""
         joined = {person: joined_at for person, joined_at in self.joined.items() if person in after}
         joined |= {person: time for person in after if person not in before}
         left = {**self.left, **{mark(person): time for person in before if person not in after}}
         return Membership(joined, _latest_departures(left, current_members=after))
 
     def fields(self, members: Sequence[AuthorId]) -> dict[str, Value]:
-        """Write the fields of a roster that lists these members."""
+        """Encode the fields `joined` and `left` of a roster that lists `members`."""
         if not self.joined and not self.left:
             return {}
         return {
@@ -47,12 +50,12 @@ class Membership:
 
 
 def mark(person: AuthorId) -> bytes:
-    """Name a former member so that only those who know the person recognise them."""
+    """Hash a former member's key, so that only readers who know the person can recognise them."""
     return blake2b(person, digest_size=_PERSON_HASH_BYTES, person=b"pkn left member1").digest()
 
 
 def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
-    """Read the fields of a roster that lists these members. Raises BadField."""
+    """Read the fields `joined` and `left` of a roster that lists `members`. Raises BadField if malformed."""
     joined_bytes, entry_bytes = len(members) * _TIME_BYTES, _PERSON_HASH_BYTES + _TIME_BYTES
     joined = fields.optional_bytes("joined", joined_bytes, joined_bytes) or bytes(joined_bytes)
     left = fields.optional_bytes("left", 0, MAX_MEMBERS * entry_bytes) or b""
@@ -72,7 +75,7 @@ def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
 def merged_members(
     rosters: Sequence[tuple[Mapping[AuthorId, int], Membership]],
 ) -> tuple[dict[AuthorId, int], Membership]:
-    """Merge the members of rosters, oldest first. Each member has the first epoch that they may read."""
+    """Merge rosters, given oldest first. Return each member's first readable epoch, and the merged times."""
     last_members, last_membership = rosters[-1]
     # The last roster may have forgotten who left before the oldest departure that it has room for.
     forgotten_until = min(last_membership.left.values()) if len(last_membership.left) >= MAX_MEMBERS else 0
@@ -80,7 +83,7 @@ def merged_members(
         person: (last_membership.joined.get(person, 0), first_epoch)
         for person, first_epoch in last_members.items()
     }
-    # Each roster repeats the departures before it. Of one person's, the latest comes last.
+    # Each roster repeats earlier departures. Sorting lets each person's latest departure win.
     left = dict(
         sorted(set[tuple[bytes, int]]().union(*(membership.left.items() for _, membership in rosters)))
     )

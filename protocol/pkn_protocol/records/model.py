@@ -15,15 +15,16 @@ ITEM_KINDS = frozenset({"note", "page", "bookmark", "question", "file"})
 ENDINGS = ENDED_ERASED, ENDED_MOVED = "erased", "moved"
 """The values of the field `ended`."""
 ABOUT_KINDS = frozenset({"comment", "rating", "tagging", "share"})
+"""The kinds of records that are about an item: remarks and shares."""
 STANDING_KINDS = frozenset({"profile", "device", "vouch", "retraction"})
-"""Few a person, needed before anything else, never forgotten: period 0 (SPEC, Sync)."""
+"""Kinds that are synced first and never forgotten, as period 0. A person has few of them (SPEC, Sync)."""
 PUBLIC_KINDS = frozenset({"profile", "device", "vouch", "grant", "sealed"})
-"""Never inside `sealed`: they are about people or circles, or are the envelope itself."""
+"""Kinds that are never encrypted: they are about people or circles, or are the `sealed` envelope itself."""
 
 
 @value_class
 class Payload:
-    """Where an item's content is.
+    """A reference to an item's content, with its media type and size.
 
     `size` is that of the plaintext in bytes. `key` (32 bytes, sealed audiences only) encrypts the chunks;
     `cid` is then the root over the ciphertext (SPEC, Payloads).
@@ -37,7 +38,7 @@ class Payload:
 
 @value_class
 class Vector:
-    """An optional vector of a named model, for search by meaning; opaque to those who lack the model."""
+    """An optional embedding for search by meaning. It is opaque to readers who do not have `model`."""
 
     model: str
     data: bytes
@@ -45,7 +46,7 @@ class Vector:
 
 @value_class
 class Referral:
-    """The name of the person whose question is passed on, and the kind of that question's audience."""
+    """The origin of a passed-on question: the asker's name, and the kind of the question's audience."""
 
     asker: str
     readers: str
@@ -53,13 +54,14 @@ class Referral:
 
 @value_class
 class Item:
-    """note, page, bookmark, question, file: what people know."""
+    """The body of one version of a note, page, bookmark, question or file."""
 
     title: str
     tags: tuple[str, ...] = ()
     lang: str | None = None
     excerpt: str = ""
     sketch: bytes | None = None
+    """A compact list of the text's words, by which a search finds the item without its content."""
     payload: Payload | None = None
     derived_from: Cid | None = None
     links: tuple[Cid, ...] = ()
@@ -67,63 +69,69 @@ class Item:
     name: str | None = None
     vectors: tuple[Vector, ...] = ()
     page_sketch: bytes | None = None
-    """The words of the web page at `url`."""
+    """The sketch of the words of the web page at `url`."""
     targets: bytes | None = None
-    """The item that each link means; see `pkn_protocol.records.targets`."""
+    """The item that each link in the text resolves to; see `pkn_protocol.records.targets`."""
     handle: bytes | None = None
-    """The name of this item in the `targets` of records that were signed before it had an id."""
+    """A stand-in for this item's id in the `targets` of records that were signed before it had an id."""
     path: str | None = None
-    """Its place among the folders of its circle or author."""
+    """The item's folder in the tree of its circle or author."""
     was: tuple[Cid, ...] = ()
-    """Earlier items of the same author whose place it takes."""
+    """Earlier items of the same author that this item supersedes."""
     mentions: tuple[AuthorId, ...] = ()
     editors: str | None = None
-    """Whose changes the author takes without a question."""
+    """The people whose changes the author accepts without being asked."""
     owner: AuthorId | None = None
     """The first version's author, for members who lack that version."""
     formerly: bytes | None = None
     """Hashes of earlier titles and file names; see `pkn_protocol.records.targets`."""
     rank: str | None = None
-    """Its position in its folder."""
+    """The item's sort key within its folder."""
     placed: int | None = None
     """The time at which `path` and `rank` were set."""
     source: bytes | None = None
     """A hash of the folder and name of the file that this version was made from."""
     joined: bool = False
-    """This version only writes down the merge of those that it replaces."""
+    """True if this version only records the merge of the versions that it replaces."""
     writers: tuple[AuthorId, ...] = ()
     """The people who typed in the shared draft that this version publishes, beside its author."""
     draft: bytes | None = None
     """The key of that draft and the batches that it had; see `pkn_protocol.live.batches`."""
     cleaned: int | None = None
-    """The level of the last erasure of words that its text has gone through."""
+    """The erasure level: it identifies the last erasure of words that this text has gone through."""
     ended: str | None = None
-    """One of `ENDINGS`, in the placeholder that stays of an item."""
+    """One of `ENDINGS`, if this version is the placeholder left by an erased or moved item."""
     annex: Cid | None = None
     """The page whose earlier signatures or comments this attached file holds."""
     copied: bool = False
-    """A folder's copy brought this very version. A later import repeats only `source`."""
+    """True if copying a folder created this very version. A later import repeats only `source`."""
     onward: bool = False
-    """The readers of this question may pass it on, with its author's name. A note has it as an enclosure."""
+    """True if readers may pass this question on, with its author's name. On a note it marks an enclosure."""
     referral: Referral | None = None
-    """This question passes on the one in `derived_from`."""
+    """Set if this question passes on the question in `derived_from`."""
     feed: str | None = None
     """The title of the feed whose entry this private bookmark is."""
     duration: int | None = None
     """The length of a recording or film in ms, for readers who lack its content."""
     relays: bool = False
-    """This question may go on to teams too. The author of this referral copies replies and enclosures."""
+    """True if this question may be passed on to teams too.
+
+    On a referral it means that its author copies replies and enclosures.
+    """
     answers: Cid | None = None
-    """The question or referral that has the comment of this enclosure or kept note."""
+    """For an enclosure or kept note, the question or referral on which its comment was written."""
     speaker: str | None = None
-    """The name of the person who wrote this copy of an enclosure, as its author says."""
+    """For a copy of an enclosure, the name of the original's writer, as the copy's author states it."""
     own_title: bool = False
-    """A person gave the title, so it does not follow the text."""
+    """True if a person chose the title, so that it does not change with the text."""
 
 
 @value_class
 class QuoteOccurrence:
-    """The places at which a quote's words stood. `likeness` is the most context that another one shared."""
+    """The choice among several occurrences of a quote's words: number `index` of `count`.
+
+    `likeness` is the most bytes of the quote's context that another occurrence shared.
+    """
 
     index: int
     count: int
@@ -138,10 +146,13 @@ class Quote:
     before: str = ""
     after: str = ""
     twins: QuoteOccurrence | None = None
+    """Set if the quoted words occurred several times in the text."""
 
 
 @value_class
 class Comment:
+    """The body of a comment. `about` is the version or comment that it refers to."""
+
     about: Cid
     text: str
     mentions: tuple[AuthorId, ...] = ()
@@ -153,19 +164,19 @@ class Comment:
     """A reader's verdict, or the state of a thread."""
     quote: Quote | None = None
     onward: bool = False
-    """This answer to a referral, or reply to its copy, may go to the other side with its author's name."""
+    """True if this answer or reply may be forwarded through the go-between, with its author's name."""
     speaker: str | None = None
-    """The name of the person whose words this copy has. The copy's author passes replies on."""
+    """For a forwarded copy, the name of the original's writer. The copy's author passes replies on."""
     encloses: Cid | None = None
-    """A note for one person that goes with it."""
+    """The enclosure: a note for one person that is attached to this comment."""
     introduces: bool = False
-    """That note has the link to a team of two."""
+    """True if the enclosed note has the invitation link to a team of two."""
     for_readers: bool = False
-    """The asker may keep that note for the readers of her question."""
+    """True if the asker may keep the enclosed note for the readers of the question."""
     via: Cid | None = None
     """The referral that this copy came through."""
     status: str | None = None
-    """A go-between's report of progress. Such a record is shown as no comment."""
+    """A go-between's progress report. A record with a status is not shown as a comment."""
 
 
 @value_class
@@ -182,7 +193,7 @@ class Tagging:
 
 @value_class
 class Share:
-    """Passes another's item on to the sharer's readers."""
+    """The body of a record that passes another person's item on to the sharer's readers."""
 
     about: Cid
     note: str = ""
@@ -190,12 +201,12 @@ class Share:
 
 @value_class
 class Retraction:
-    """Of the item that the record's `item` names: all its versions, also those that arrive later."""
+    """The body of a record that deletes its `item` with all versions, including those that arrive later."""
 
 
 @value_class
 class DeviceRetraction:
-    """Of a device key, by the author key; `remaining` lists the ids of its records that stay valid."""
+    """The revocation of a device key by the author key. `remaining` lists its records that stay valid."""
 
     device: DeviceId
     remaining: Payload | None = None
@@ -209,7 +220,7 @@ class Profile:
 
 @value_class
 class Vouch:
-    """`vouched` False takes an earlier vouch back."""
+    """A public statement that `person` is real. With `vouched` False it withdraws an earlier statement."""
 
     person: AuthorId
     vouched: bool = True
@@ -217,7 +228,7 @@ class Vouch:
 
 @value_class
 class Device:
-    """Joins an author key and a device key: signed by the first, countersigned by the second."""
+    """The binding of a device key to an author key, signed by the author and countersigned by the device."""
 
     device: DeviceId
     name: str
@@ -226,7 +237,7 @@ class Device:
 
 @value_class
 class Setting:
-    """Private to one's own devices: a petname, a trust."""
+    """A private value that only the author's own devices read, such as a petname or trust in a person."""
 
     key: str
     value: bytes
@@ -234,9 +245,9 @@ class Setting:
 
 @value_class
 class Grant:
-    """One epoch of a circle: its key in a sealed box for each member's device (SPEC, Circles).
+    """The key of one epoch of a circle, in a sealed box for each member's device (SPEC, Circles).
 
-    `owner`: of the circle, where another member gives the key on.
+    `owner` is the circle's owner if another member passes the key on. `earlier` has encrypted earlier keys.
     """
 
     tag: bytes
@@ -259,7 +270,7 @@ class Sealed:
 
 @value_class
 class Unknown:
-    """A kind of a later program: kept and passed on, not shown."""
+    """The body of a record of a kind unknown to the decoder. It is stored and passed on, but not shown."""
 
 
 Body: TypeAlias = (
@@ -282,10 +293,11 @@ Body: TypeAlias = (
 
 @value_class
 class Record:
-    """A signed block and what it says.
+    """A signed block with its decoded fields.
 
-    `time`, `expires`, `dated`: ms since 1970, as claimed. `audience` None is public. `extra` holds fields
-    that this program does not know; `understood` is False when one of them must be (`!`).
+    `by` is the device that signed it. `time`, `expires` and `dated` are claimed times in ms since 1970. An
+    `audience` of None means public. `extra` has the fields that this program does not know. `understood` is
+    False if one of them is mandatory, which a leading `!` marks.
     """
 
     id: Cid
@@ -306,13 +318,15 @@ class Record:
 
     @property
     def item_id(self) -> Cid:
-        """The name of the item: the id of its first version."""
+        """The id of the record's item, which is the id of the item's first version."""
         return self.id if self.item is None else self.item
 
     @property
     def is_standing(self) -> bool:
+        """Whether the record is of a kind that is synced first and never forgotten."""
         return self.kind in STANDING_KINDS
 
     @property
     def is_item(self) -> bool:
+        """Whether the record is a version of a note, page, bookmark, question or file."""
         return self.kind in ITEM_KINDS

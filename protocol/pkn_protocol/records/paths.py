@@ -1,4 +1,4 @@
-"""Folder of an item within its collection: "/" is the top, "/policies/travel" lies two levels below it."""
+"""Folder paths of items: "/" is the top folder, and "/policies/travel" lies two levels below it."""
 
 from __future__ import annotations
 
@@ -12,27 +12,28 @@ from pkn_protocol.records import limits
 TOP = "/"
 MAX_FOLDER_DEPTH = 32
 """Bounds the nesting of trees that a peer can cause."""
-# Controls, line ends, halves of characters, and marks that reverse the text around them.
+# Backslashes, control characters, line ends, surrogates, and marks that reverse the text's direction.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+"""Matches the characters that a path must not contain."""
 FRONT_PAGE_RANK = "00000front"
 """The rank that makes an item the front page of its folder, whatever its name."""
 _RANK_PATTERN = re.compile("[0-9a-z]*[1-9a-z]")
 
 
 def is_rank(text: str) -> bool:
-    """Tell whether a text is a position in a folder. None ends in 0, so there is room before each."""
+    """Tell whether a text is a valid sort key in a folder. No key ends in 0, so there is room before each."""
     return len(text) <= limits.MAX_RANK_BYTES and _RANK_PATTERN.fullmatch(text) is not None
 
 
 def names_in(path: str) -> list[str]:
-    """List the folders from the top down to a path."""
+    """Split a path into its folder names, from the top down."""
     return [] if path == TOP else path.split("/")[1:]
 
 
-# Each decoded record asks, and many share a folder.
+# Cached, since each decoded record's path is checked, and many records share a folder.
 @word_cache(maxsize=256)
 def path_problem(path: str) -> str | None:
-    """Say why a text is no path; None if it is one."""
+    """Return the reason why a text is not a valid path, or None if it is valid."""
     names = names_in(path)
     if not path.startswith(TOP):
         return 'it does not begin with "/"'
@@ -50,13 +51,13 @@ def path_problem(path: str) -> str | None:
 
 
 def typed_path(typed: str) -> str:
-    """Spell a folder as records do. The result may still have a `path_problem`."""
+    """Normalise a folder path that a user typed. The result may still have a `path_problem`."""
     names = (name.strip() for name in re.split(r"[/\\]", unicodedata.normalize("NFC", typed)))
     return TOP + "/".join(filter(None, names))
 
 
 def trail(path: str) -> list[str]:
-    """List the paths from the top down to this one."""
+    """List the paths of all folders from the top down to `path`, inclusive."""
     names = names_in(path)
     return [TOP + "/".join(names[:depth]) for depth in range(len(names) + 1)]
 

@@ -15,27 +15,28 @@ from pkn_protocol.records.ids import Cid, dag_cbor_cid, is_raw_cid, is_record_ci
 from pkn_protocol.values import value_class
 
 BLOCK_BYTES = 1024 * 1024
-"""A chunk: large enough that headers do not matter, small enough to verify before it is kept."""
+"""The size of a chunk: large enough that headers do not matter, small enough to verify before storing."""
 FAN_OUT = 1024
 MANIFEST_BYTES = 64 * 1024
-"""1,024 entries of a link (41 bytes) and a length (at most 9), and the envelope."""
+"""Room for 1,024 entries of a link (41 bytes) and a length (at most 9), and for the envelope."""
 SEAL_BYTES = 16
+"""The size of an encrypted chunk's authentication tag."""
 SEALED_CHUNK_BYTES = BLOCK_BYTES - SEAL_BYTES
 """Plaintext in a sealed chunk: with its authentication tag it fills a block."""
 _CHUNK_DOMAIN = b"pkn payload chunk v1"
 _NONCE_BYTES = 24
 _MANIFEST_PREFIX = b"\xa2\x61v\x01\x67entries"
-"""A map of two fields, the shorter name first."""
+"""The first bytes of every manifest: a map of two fields, the shorter name first."""
 
 
 class BadManifest(ValueError):
-    """A manifest that is not the one its size demands."""
+    """Raised for a manifest that does not have the shape that its payload's size requires."""
 
     code = "bad-manifest"
 
 
 class BadChunk(ValueError):
-    """A sealed chunk that its key does not open."""
+    """Raised for an encrypted chunk that its key does not decrypt."""
 
     code = "bad-chunk"
 
@@ -49,19 +50,19 @@ class ManifestEntry:
 
 
 def stored_size(size: int, *, sealed: bool) -> int:
-    """The bytes that are cut into blocks: the plaintext, or the ciphertext with 16 bytes more a chunk."""
+    """Return the size of a payload as stored. Encryption adds 16 bytes to each chunk."""
     if not sealed:
         return size
     return size + SEAL_BYTES * max(1, -(-size // SEALED_CHUNK_BYTES))
 
 
 def chunk_count(stored: int) -> int:
-    """How many leaves `stored` bytes are cut into; an empty payload has one, empty."""
+    """Return the number of chunks for a payload of `stored` bytes. An empty payload has one empty chunk."""
     return max(1, -(-stored // BLOCK_BYTES))
 
 
 def tree_levels(stored: int) -> int:
-    """Levels of manifests above the leaves; 0 is a single raw block."""
+    """Return the number of manifest levels above the leaves, which is 0 for a single raw block."""
     levels, count = 0, chunk_count(stored)
     while count > 1:
         levels, count = levels + 1, -(-count // FAN_OUT)
@@ -69,7 +70,7 @@ def tree_levels(stored: int) -> int:
 
 
 def build_tree(leaves: Sequence[ManifestEntry]) -> tuple[Cid, list[tuple[Cid, bytes]]]:
-    """The root over the leaves in order, and the manifests as (cid, block), lowest level first."""
+    """Build the manifest tree over leaves. Return its root, and each (cid, block), lowest level first."""
     manifests: list[tuple[Cid, bytes]] = []
     level = list(leaves)
     while len(level) > 1:
@@ -85,12 +86,12 @@ def build_tree(leaves: Sequence[ManifestEntry]) -> tuple[Cid, list[tuple[Cid, by
 
 
 def is_manifest(block: bytes) -> bool:
-    """Whether a DAG-CBOR block looks like a manifest; no record does."""
+    """Tell whether a DAG-CBOR block begins like a manifest. No record does."""
     return block.startswith(_MANIFEST_PREFIX)
 
 
 def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestEntry, ...]:
-    """The entries of a manifest `level` levels above the leaves (1 or more) with `stored` bytes below it.
+    """Decode a manifest that lies `level` levels (1 or more) above the leaves and covers `stored` bytes.
 
     Raises:
         BadManifest: any other shape than the one that these figures demand, so nothing can unfold further.
@@ -144,7 +145,7 @@ def open_chunk(key: bytes, number: int, block: bytes) -> bytes:
 
 
 def cut(data: bytes, *, key: bytes | None) -> list[bytes]:
-    """The leaves of a payload that is held in memory, sealed where there is a key."""
+    """Split a payload in memory into its leaf blocks, and encrypt them if there is a key."""
     chunk_bytes = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     chunks = [data[offset : offset + chunk_bytes] for offset in range(0, len(data), chunk_bytes)] or [b""]
     if key is None:

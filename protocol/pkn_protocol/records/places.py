@@ -1,6 +1,6 @@
-"""Records that move an item or put it into the trash, and that title and order folders (SPEC, Pages).
+"""`place` records, which move or trash an item, or set a folder's title or order (SPEC, Pages).
 
-Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
+Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ KIND = "place"
 
 @value_class
 class Placement:
-    """The settings of one record. None means that it leaves a setting alone."""
+    """The settings in one `place` record. None means that the record leaves a setting unchanged."""
 
     trash: tuple[Cid, ...] | None = None
     """The heads that the writer saw; empty to restore the item."""
@@ -31,12 +31,12 @@ class Placement:
     title: str | None = None
     """The title of `folder`; empty for none."""
     below: int | None = None
-    """The item moved or was trashed with a folder. So many last names of its path lie below that folder."""
+    """If the item was moved or trashed with a folder, the number of levels of its path below that folder."""
     batch: bytes | None = None
 
 
 def read_placement(record: Record) -> Placement:
-    """Read a record of this kind. A malformed field counts as absent."""
+    """Parse a `place` record. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
     is_restore, clears_title = record.extra.get("trash") is False, record.extra.get("title") == ""
     below = record.extra.get("below")
@@ -52,7 +52,7 @@ def read_placement(record: Record) -> Placement:
 
 
 def placement_fields(placement: Placement) -> dict[str, Value]:
-    """Make the fields of a record of this kind."""
+    """Build the fields of a `place` record."""
     trash = placement.trash
     fields: dict[str, Value | None] = {
         "trash": None if trash is None else [CidLink(cid) for cid in trash] or False,

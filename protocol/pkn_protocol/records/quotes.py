@@ -12,7 +12,7 @@ THREAD_MARK_TEXTS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
 
 
 def quote_prefix(quote: Quote | None) -> str:
-    """Return the words that begin the `text` of a comment with a quote."""
+    """Return the quoted passage as it begins a comment's `text`, for programs that do not know quotes."""
     if quote is None:
         return ""
     # A program that knows no quotes would take these signs for the start of a hidden comment.
@@ -21,12 +21,12 @@ def quote_prefix(quote: Quote | None) -> str:
 
 
 def text_without_quote(comment: Comment, text: str | None = None) -> str:
-    """Return a comment's text, or another form of it, without the repeated quote."""
+    """Return a comment's text, or `text` if given, without the quoted passage at its start."""
     return (comment.text if text is None else text).removeprefix(quote_prefix(comment.quote))
 
 
 def current_marks(marks: Sequence[Record]) -> list[Record]:
-    """Select the marks of one thread that no other follows, newest first."""
+    """Select a thread's resolved and reopened marks that no other mark supersedes, newest first."""
     superseded = {cid for mark in marks if isinstance(mark.body, Comment) for cid in mark.body.base}
     current = (mark for mark in marks if mark.id not in superseded)
     return sorted(current, key=lambda mark: (mark.time, mark.id), reverse=True)

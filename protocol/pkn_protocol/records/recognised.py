@@ -1,4 +1,4 @@
-"""Words that a machine recognised in a recording or a scan, as marked comments (SPEC, Recognised words)."""
+"""Text from OCR of a scan or transcription of a recording, stored as comments (SPEC, Recognised words)."""
 
 from __future__ import annotations
 
@@ -20,14 +20,15 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
 
 RECOGNISED_MARK = "words"
+"""The `mark` of a comment that carries recognised text."""
 SPEECH, SCAN = "speech", "scan"
 HEADING = "Words that a program recognised in this file:"
 """The first paragraph of a part's text, for programs that show it as a comment."""
 POSITIONS_PER_PAGE = 1000
-"""Positions on one page. In a recording a position is a second."""
+"""The number of paragraph positions on one scanned page. In a recording a position is a second."""
 MAX_POSITION = 10_000 * POSITIONS_PER_PAGE
 MAX_PARAGRAPH_BYTES = 3000
-"""Longest paragraph. With all its characters escaped, it still fits into a part."""
+"""A paragraph of this length still fits into a part with all its characters escaped."""
 _MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
 _ESCAPED = re.compile(r"\\(.)")
 _SPACES_AND_CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
@@ -42,7 +43,11 @@ class Paragraph(NamedTuple):
 
 @value_class
 class RecognisedPart:
-    """The paragraphs from `start` to before `end`. `id` is that of its record, if it has one."""
+    """The recognised paragraphs of a file from the position `start` to before `end`.
+
+    `id` is that of its record, if it has one. `edits` and `erasures` count the corrections and the erasures
+    of words that it has gone through.
+    """
 
     start: int
     end: int
@@ -52,9 +57,12 @@ class RecognisedPart:
     erasures: int = 0
     id: Cid | None = None
     reading: int = 0
+    """Identifies the recognition run that produced the part. A later run has a greater number."""
     has_gaps: bool = False
+    """True if something in the part's range was illegible."""
 
     def clipped(self, start: int, end: int) -> RecognisedPart:
+        """Return this part restricted to the positions from `start` to before `end`."""
         paragraphs = tuple(paragraph for paragraph in self.paragraphs if start <= paragraph.position < end)
         is_last = self.is_last and end == self.end
         return replace(self, start=start, end=end, paragraphs=paragraphs, is_last=is_last)
@@ -62,16 +70,17 @@ class RecognisedPart:
 
 @value_class
 class RecognisedText:
-    """The stretches of parts that count for one file, in order. They do not overlap."""
+    """The recognised text of one file. `parts` are in order, and clipped so that they do not overlap."""
 
     parts: tuple[RecognisedPart, ...] = ()
     late_parts: tuple[RecognisedPart, ...] = ()
-    """The parts of readings that missed an erasure."""
+    """The parts from recognition runs that missed an erasure of words."""
     replaced_parts: tuple[RecognisedPart, ...] = ()
-    """All parts that count nowhere."""
+    """All parts that contribute nothing to the text."""
 
     @property
     def reading(self) -> int:
+        """The number of the latest recognition run among the parts, at least 1."""
         return max([1, *(part.reading for part in self.parts)])
 
     @property
@@ -91,7 +100,7 @@ class RecognisedText:
         return any(part.is_last for part in self.parts)
 
     def to_text(self, kind: str | None, extracted: str = "") -> str:
-        """Make one text. The words of a scanned page stand behind those `extracted` from that page."""
+        """Join all paragraphs into one text. In a scan they follow the `extracted` text of their page."""
         if kind == SPEECH:
             return "\n\n".join(paragraph.text for paragraph in self.paragraphs)
         pages = [[text] if (text := page.strip()) else [] for page in extracted.split(PAGE_BREAK)]
@@ -106,7 +115,7 @@ NO_RECOGNISED_TEXT = RecognisedText()
 
 
 def recognition_kind_of(version: Record) -> str | None:
-    """Tell whether a file may hold `SPEECH`, or words in a `SCAN` or picture."""
+    """Return `SPEECH` for a recording, `SCAN` for a picture or PDF, and None for any other version."""
     item = version.body
     media_type = item.payload.type if isinstance(item, Item) and item.payload else ""
     if version.kind != "file" or media_type == "image/svg+xml":
@@ -117,7 +126,7 @@ def recognition_kind_of(version: Record) -> str | None:
 
 
 def is_recognised_part(record: Record) -> bool:
-    """Tell whether a record is a comment with the mark. It is no remark, even if it is malformed."""
+    """Tell whether a record is marked as recognised text. Even a malformed one is not treated as a remark."""
     return isinstance(record.body, Comment) and record.body.mark == RECOGNISED_MARK
 
 
@@ -126,7 +135,7 @@ def collapse_whitespace(text: str) -> str:
 
 
 def read_part(record: Record) -> RecognisedPart | None:
-    """Read a marked comment; None if it is malformed."""
+    """Parse a comment with recognised text, or return None if it is malformed."""
     if not isinstance(body := record.body, Comment) or body.mark != RECOGNISED_MARK:
         return None
     fields, lines = Fields(dict(record.extra)), body.text.split("\n\n")[1:]
@@ -149,7 +158,7 @@ def read_part(record: Record) -> RecognisedPart | None:
 
 
 def write_part(version: Record, part: RecognisedPart) -> tuple[Comment, dict[str, Value]]:
-    """Make the body and the further fields of one of the `split_to_fit` parts."""
+    """Build the comment and the extra fields for a part that `split_to_fit` has yielded."""
     text = HEADING + "".join(
         _format_paragraph(paragraph, recognition_kind_of(version)) for paragraph in part.paragraphs
     )
@@ -166,7 +175,7 @@ def write_part(version: Record, part: RecognisedPart) -> tuple[Comment, dict[str
 
 
 def split_to_fit(part: RecognisedPart, kind: str | None) -> Iterator[RecognisedPart]:
-    """Divide a part into as few as fit into comments. A paragraph that is too long by itself is cut."""
+    """Split a part into the fewest parts that each fit into a comment. Truncate overlong paragraphs."""
     part = replace(
         part,
         paragraphs=tuple(_truncate_paragraph(paragraph) for paragraph in part.paragraphs if paragraph.text),
@@ -182,7 +191,10 @@ def split_to_fit(part: RecognisedPart, kind: str | None) -> Iterator[RecognisedP
 
 
 def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText:
-    """Give each position to the best of some parts, each with the time of its record."""
+    """Combine a file's parts, each given with its record's time. Where they overlap, the best one wins.
+
+    Parts are ranked by erasures, edits, reading, time and id.
+    """
     ranked = sorted(
         parts,
         key=lambda timed_part: (*_PRIORITY(timed_part[1]), timed_part[0], timed_part[1].id),

@@ -1,7 +1,7 @@
-"""Recovery records: what makes a person themselves again, sealed for their own keys (SPEC, Recovery).
+"""Recovery records: an encrypted backup of a person's trust, petnames and circle keys (SPEC, Recovery).
 
-Peers see a kind that they need not know. So the record has the form of an unknown kind here too: a block that
-cannot be opened is kept and passed on like any other.
+Only the person's own keys open them. Peers need not know the kind, so it is decoded as an unknown kind here
+too. A block that cannot be opened is stored and passed on like any other.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ MAX_CONTENT_BYTES = 8192
 MAX_PARTS = limits.REPLACES
 """The next state names all parts of the one before in `replaces`."""
 MAX_READERS = 16
-"""The author key and that many devices less one."""
+"""The limit for the keys that can open a record: the author key, and device keys."""
 TRUSTED, BLOCKED, NEITHER = "trusted", "blocked", "none"
 _LENGTH_BYTES = 4
-# The map with its names, the heads of its lists, and the numbers of a part.
+# 64 bytes are reserved for the map with its keys, the heads of its lists, and the part's numbers.
 _MAX_ENTRIES_BYTES = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
 # Each content key is used once.
 _NONCE = bytes(NONCE_BYTES)
@@ -41,7 +41,7 @@ _NONCE = bytes(NONCE_BYTES)
 
 @value_class
 class KnownPerson:
-    """The author's opinion of one person; `since` in ms since 1970."""
+    """The author's trust in one person and petname for them. `since` is in ms since 1970."""
 
     author: AuthorId
     trust: str
@@ -51,7 +51,7 @@ class KnownPerson:
 
 @value_class
 class KnownEpoch:
-    """The key of one epoch of the author's own circle; `made` in ms since 1970."""
+    """The key of one epoch of the author's own circle. `made` is its creation time in ms since 1970."""
 
     secret: bytes
     circle: str
@@ -60,7 +60,7 @@ class KnownEpoch:
 
 @value_class
 class SelfState:
-    """A person's own state, or one part of it."""
+    """The people and circle keys that recovery records back up, or one part of them."""
 
     people: tuple[KnownPerson, ...] = ()
     epochs: tuple[KnownEpoch, ...] = ()
@@ -70,7 +70,10 @@ class SelfState:
 
 @value_class
 class DatedState:
-    """A state as far as its parts are held; `time` of its records, `whole` if no part is missing."""
+    """The people in the stored parts of one backup.
+
+    `time` is that of its records. `whole` is True if no part is missing.
+    """
 
     time: int
     people: tuple[KnownPerson, ...]
@@ -78,9 +81,10 @@ class DatedState:
 
 
 def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set[AuthorId]:
-    """Find the people with opinions that a copy of the home cannot have known when it wrote these states.
+    """Find the people in `held` whose settings a copied home cannot have known when it wrote `states`.
 
-    A person with a petname leaves a state only when somebody else gets that name. A block stays in doubt.
+    A person with a petname leaves a state only when another person gets that petname. A block that the states
+    omit may have been unknown too, so it is included.
     """
     recorded = {person.author: person for person in merged_people(states)}
     petnames = {person.petname.casefold() for person in recorded.values() if person.petname}
@@ -97,10 +101,10 @@ def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set
 
 
 def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
-    """Return the opinions of states that do not replace each other, the latest of each person.
+    """Merge concurrent states, and return the latest trust and petname of each person.
 
-    A state that is newer than an opinion and lacks it shows that the author gave it up. Where parts of the
-    state are missing, this counts for trust alone: trust gives access, and a block takes it away.
+    If a state is newer than a person's entry and omits it, the author has removed that entry. If parts of the
+    state are missing, this applies only to trusted people: trust gives access, and a block takes it away.
     """
     latest: dict[AuthorId, KnownPerson] = {}
     for state in sorted(states, key=lambda state: state.time, reverse=True):
@@ -154,8 +158,10 @@ def recovery_records(
 
 
 def open_recovery(record: Record, key: Ed25519Key) -> SelfState | None:
-    """Read a recovery record with the author key or a device key; None where it is not for this key, or not
-    understood."""
+    """Decrypt a recovery record with the author key or a device key.
+
+    Return None if the record is not for this key, or is not understood.
+    """
     if record.kind != KIND or not record.understood:
         return None
     keys, box = record.extra.get("keys"), record.extra.get("box")
@@ -169,7 +175,7 @@ def open_recovery(record: Record, key: Ed25519Key) -> SelfState | None:
 
 
 def divided(state: SelfState) -> list[SelfState]:
-    """The parts of a state, each small enough for one record."""
+    """Split a state into at most `MAX_PARTS` parts that each fit into a record. Omit further entries."""
     parts: list[tuple[list[KnownPerson], list[KnownEpoch]]] = [([], [])]
     bytes_left = _MAX_ENTRIES_BYTES
     # Keys first: without them nothing can be read, whoever is trusted.
@@ -269,7 +275,7 @@ def _read_list(fields: Fields, name: str) -> list[Value]:
 
 
 def _name_values(value: Value, *names: str) -> Fields:
-    """An entry's values by name; later programs may append more."""
+    """Give names to the values of a list entry. Ignore further values, which later programs may append."""
     return Fields(
         dict(zip(names, checked_list(value, names[0], len(names), MAX_CONTENT_BYTES), strict=False))
     )

@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Comment, Item, Record, Referral
 from pkn_protocol.records.rosters import name_in
 
 PASSED_ON = "passed-on"
-"""The mark of an answer's copy."""
+"""The mark of a go-between's copy of an answer or reply."""
 SOLVED, CLOSED = "solved", "closed"
 """The asker's marks, and the statuses that report them on a referral."""
 CLOSED_TEXT = "Closed."
@@ -21,13 +21,16 @@ ANSWER_SEPARATOR, REPLY_SEPARATOR = " answers: ", " replies: "
 MAX_ANSWER_BYTES = TEXT_BYTES - MAX_REFERRAL_NAME_BYTES - len(ANSWER_SEPARATOR)
 """The longest answer that fits into its copy."""
 MAX_RECIPIENTS, MAX_ANSWERS = 3, 10
-"""People for each question, and answers of each. They bound what strangers write to the asker's readers."""
+"""The limits for the recipients of a question, and for the answers of each recipient.
+
+They bound what strangers can write to the asker's readers.
+"""
 MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
-"""The pictures of an enclosure, and their size together. The go-between holds them in memory."""
+"""Limits on the number and total size of an enclosure's pictures, which the go-between keeps in memory."""
 
 
 def referral_in(record: Record) -> Referral | None:
-    """Return whose question a record passes on, if it is a referral."""
+    """Return the asker's name and kind of audience if a record is a referral, or else None."""
     body, audience = record.body, record.audience or ""
     if record.kind != "question" or not isinstance(body, Item) or not body.derived_from:
         return None
@@ -35,7 +38,7 @@ def referral_in(record: Record) -> Referral | None:
 
 
 def is_enclosure(record: Record) -> bool:
-    """Tell whether a record is a note that was written to go with a comment."""
+    """Tell whether a record is an enclosure: a note for one person that is attached to a comment."""
     is_marked = record.kind == "note" and isinstance(record.body, Item) and record.body.onward
     return is_marked and only_member(record.audience or "") is not None
 
@@ -48,12 +51,12 @@ def is_kept_note(record: Record) -> bool:
 
 
 def status_of(record: Record) -> str | None:
-    """Return the progress that a comment reports, if it is such a report."""
+    """Return the status that a go-between's comment reports, or None for any other record."""
     return record.body.status if isinstance(record.body, Comment) else None
 
 
 def original_of(record: Record) -> Cid | None:
-    """Return the name of the comment that a record is a copy of."""
+    """Return the id of the comment that a record is a forwarded copy of, or None if it is not a copy."""
     body = record.body
     is_copy = isinstance(body, Comment) and body.mark == PASSED_ON and body.status is None
     return body.base[0] if is_copy and isinstance(body, Comment) and body.base else None
@@ -70,7 +73,7 @@ def forbidden_originals_of(retraction: Record) -> tuple[Cid, ...]:
 
 
 def may_pass_on(version: Record, owner: AuthorId | None) -> bool:
-    """Tell whether the readers of a version may quote it to a friend."""
+    """Tell whether the readers of a question's version may pass it on to a friend."""
     body = version.body
     if version.kind != "question" or version.author != owner or not isinstance(body, Item):
         return False

@@ -1,7 +1,7 @@
-"""Records that pass a remark on: signed by the author of the item that it is about (SPEC, Records, Relayed).
+"""Records in which an item's author passes on another person's remark about it (SPEC, Records, Relayed).
 
-Earlier programs keep this kind unread and pass it on unchecked. So it has the form of an unknown kind here
-too. A block that is not as it must be is kept like any other, and has no effect.
+Earlier programs store this kind without reading it, and pass it on unchecked. So it is decoded as an unknown
+kind here too. A malformed block is stored like any other, and has no effect.
 """
 
 from __future__ import annotations
@@ -23,28 +23,30 @@ REMARK_KINDS = frozenset({"comment", "rating", "tagging"})
 ABOUT_OR_RELAYED_KINDS = ABOUT_KINDS | {KIND}
 """The kinds of records about an item, each of which can be taken back by its own id."""
 MAX_CARRIED_RECORDS = 4
-"""The remark, the device that signed it, a profile, and the device that signed that."""
+"""Room for the remark, its author's profile, and the records of the devices that signed these two."""
 
 
 @value_class
 class Relayed:
-    """A remark, or a retraction of one, as its author signed it. `name` is what that author claims to be
-    called; None: no profile is with it."""
+    """The content of a `relayed` record: a remark, or its retraction, as its author signed it.
+
+    `name` is the name that this author claims, or None if no profile is included.
+    """
 
     remark: Record
     name: str | None = None
 
 
 def carried(remark: Record, others: Sequence[Record]) -> dict[str, Value]:
-    """Make the field of a `relayed` record; `others` are the devices and the profile that go with it."""
+    """Build the fields of a `relayed` record. `others` are the device and profile records for the remark."""
     return {"records": [remark.block, *(other.block for other in others)]}
 
 
 def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None:
-    """Read and verify a `relayed` record; None: it has no effect, whoever wrote the item.
+    """Parse and verify a `relayed` record. Return None if it is invalid regardless of the item's author.
 
-    The signatures of all that it carries are checked here, which takes some tenths of a millisecond. They are
-    not where the record `is_verified`: it was opened before.
+    Checking the signatures of all carried records takes some tenths of a millisecond. `is_verified` skips
+    that for a record that was opened before.
     """
     if record.kind != KIND or not record.understood or record.item is None or record.audience is None:
         return None
@@ -65,7 +67,7 @@ def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None
 
 
 def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
-    """The name in the profile, if there is one.
+    """Check the records that accompany a remark, and return the name in their profile, if there is one.
 
     Raises:
         BadField: other records are with the remark than should be.
@@ -83,7 +85,7 @@ def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
 
 
 def _is_for_relaying(record: Record, remark: Record) -> bool:
-    """Whether somebody else's remark is on this item, and was written for whoever passes it on."""
+    """Tell whether a remark is another person's, is on this item, and is addressed to the relaying author."""
     return (
         remark.understood
         and remark.author != record.author

@@ -29,7 +29,7 @@ from pkn_protocol.records.model import Grant, Record
 from pkn_protocol.values import dataclass, value_class
 
 ROSTER_FIELD = "roster"
-"""Of a grant: name and members of the circle, readable with the epoch's key."""
+"""The field of a grant with the circle's name and members, encrypted with the epoch's key."""
 CIRCLE_NAME_BYTES = 32
 """With the 27 characters before it, a name fits into `audience`."""
 MEMBER_NAME_BYTES = 32
@@ -45,7 +45,7 @@ _ROSTER_DOMAIN = b"pkn roster     1"
 
 @value_class
 class Roster:
-    """What a circle's owner said of it in one grant.
+    """A circle's name and member list, as its owner stated them in one grant.
 
     `number` counts the circle's epochs from 0. `members` has the people beside the owner, each with the first
     epoch that they may read. Epochs before `start` are of a deleted circle that had this name.
@@ -73,21 +73,23 @@ class Roster:
 
     @property
     def order(self) -> tuple[int, Cid]:
-        """Place among the rosters of a circle; the last one counts."""
+        """The sort key among the rosters of a circle. The last roster wins."""
         return (self.time, self.id)
 
 
 @dataclass(frozen=True)
 class NamedCircle:
-    """A circle as the known rosters make it. `last` is the one that counts; `epochs` has the number of each
-    known epoch by its tag. `is_forked`: `last` was written without knowledge of another device's change, and
-    has the members of both here."""
+    """The state of a named circle, merged from its known rosters.
+
+    `last` is the roster that wins. `epochs` maps the tag of each known epoch to its number. `is_forked` means
+    that `last` was written without knowledge of another device's change, and here has the members of both.
+    """
 
     last: Roster
     epochs: Mapping[bytes, int]
     is_forked: bool = False
     names: Mapping[AuthorId, str] = field(default_factory=dict)
-    """The names in the circle, those of former members too."""
+    """The names of the circle's people, including former members."""
     leavers: Mapping[AuthorId, int] = field(default_factory=dict)
     """People whom an earlier release let leave with `quit`, each with their first epoch."""
     removals: frozenset[int] = frozenset()
@@ -95,7 +97,7 @@ class NamedCircle:
     former: frozenset[AuthorId] = frozenset()
     """The people who were in the circle and are not now."""
     has_changes: bool = False
-    """Changes have taken the place of the rosters."""
+    """True if the change log of a team with several admins has superseded the rosters."""
     # The values of a `Team` without a continuation or void changes.
     root: ClassVar[bytes] = b""
     voided: ClassVar[frozenset[AuthorId]] = frozenset()
@@ -133,6 +135,7 @@ class NamedCircle:
         return frozenset({self.owner})
 
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
+        """Return the people who added a member. In a circle with rosters that is always the owner."""
         return self.removers
 
     def epoch_tags_in_order(self) -> list[bytes]:
@@ -141,14 +144,15 @@ class NamedCircle:
         return [tag for number, tag in numbered if number >= self.last.start]
 
     def has_epoch_ended(self, tag: bytes) -> bool:
-        """Tell whether an epoch may be from before a change of members."""
+        """Tell whether the epoch with this tag may predate a change of members."""
         return self.is_forked or tag != self.last.tag
 
     def has_past(self, person: AuthorId) -> bool:
+        """Tell whether a person is in the circle and may read its whole history."""
         return person in self.people and self.last.members.get(person, 0) <= self.last.start
 
     def readable_by(self, person: AuthorId) -> list[bytes]:
-        """The tags of the epochs whose keys somebody may have, newest first."""
+        """List the tags of the epochs whose keys a person may have, newest first."""
         if person not in self.people:
             return []
         first_epoch = 0 if person == self.owner else max(self.last.members[person], self.last.start)
@@ -158,19 +162,19 @@ class NamedCircle:
 
 @lru_cache(maxsize=1024)
 def named_circle(owner: AuthorId, name: str) -> str:
-    """The `audience` of a circle: a digest of its owner, a slash, the name."""
+    """Return the `audience` string of a named circle: a digest of its owner, a slash, and its name."""
     digest = blake2b(owner, digest_size=_OWNER_HASH_BYTES, person=_OWNER_DOMAIN).digest()
     return f"{b32encode(digest).decode().rstrip('=').lower()}/{name}"
 
 
 def name_in(audience: str) -> str | None:
-    """The name of the circle that an `audience` means; None for other audiences."""
+    """Return the circle's name in an `audience` string, or None if the audience is not a named circle."""
     owner, _, name = audience.partition("/")
     return name if len(owner) == _OWNER_HASH_CHARS and name else None
 
 
 def is_circle_name(name: str) -> bool:
-    """Whether a circle can be called so: one line of text without a slash, in NFC."""
+    """Tell whether a text is a valid circle name: one short line without a slash, in NFC."""
     return (
         0 < len(name.encode("utf-8", errors="replace")) <= CIRCLE_NAME_BYTES
         and name.isprintable()
@@ -181,7 +185,7 @@ def is_circle_name(name: str) -> bool:
 
 
 def member_name(text: str) -> str:
-    """Make a person's name fit for a roster; it may become empty."""
+    """Sanitise and shorten a person's name for a roster. The result may be empty."""
     line = normalize("NFC", "".join(char if char.isprintable() and char != "/" else " " for char in text))
     return " ".join(line.split()).encode()[:MEMBER_NAME_BYTES].decode(errors="ignore").rstrip()
 
@@ -200,7 +204,7 @@ def seal_roster(
     quit_at: int = 0,
     changes: Cid | None = None,
 ) -> bytes:
-    """The field `roster` of a grant; `nonce`: 24 random bytes.
+    """Encrypt a circle's name and members as the field `roster` of a grant. `nonce` is 24 random bytes.
 
     Raises:
         ValueError: a name that no circle can have, or too many members or epochs.
@@ -231,7 +235,7 @@ def seal_roster(
 
 
 def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
-    """What the owner says of a circle; None if the grant has no roster, or one that breaks a rule."""
+    """Decrypt the roster in a grant. Return None if the grant has none, or if it is invalid."""
     sealed = grant.extra.get(ROSTER_FIELD)
     if not isinstance(grant.body, Grant) or not grant.understood or not isinstance(sealed, bytes):
         return None
@@ -287,13 +291,14 @@ def _parse_member_names(value: object, people: Sequence[AuthorId]) -> dict[Autho
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
-    """The circles that rosters make, by `audience`; the same for any order of the rosters."""
+    """Merge rosters into the state of each circle, by `audience`. Their order does not matter."""
     by_circle: dict[str, list[Roster]] = {}
     for roster in rosters:
         by_circle.setdefault(roster.circle, []).append(roster)
     circles = {}
     for circle, circle_rosters in by_circle.items():
-        # An epoch keeps its number. If its owner says several, the lowest one gives the key to the fewest.
+        # An epoch keeps its number. If rosters disagree, the lowest number gives the key to the fewest
+        # people.
         epochs: dict[bytes, int] = {}
         for roster in circle_rosters:
             epochs[roster.tag] = min(roster.number, epochs.get(roster.tag, roster.number))

@@ -1,4 +1,4 @@
-"""A bookmark's saved web page in `hidden` records (SPEC, Records, Saved web pages)."""
+"""Encoding of a bookmark's saved web page as `hidden` records (SPEC, Records, Saved web pages)."""
 
 from __future__ import annotations
 
@@ -14,18 +14,21 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
 PAGE_FIELD = "page"
+"""The record field with the digest of the compressed page, which all its parts share."""
 MAX_PAGE_BYTES = 1024 * 1024
-"""The longest articles of Wikipedia fit, with the addresses of their links."""
+"""Size limit of a saved page. The longest Wikipedia articles fit, with their links' addresses."""
 
 
 @value_class
 class SavedPage:
+    """The text of a bookmarked web page, as plain text or Markdown."""
+
     text: str
     is_markdown: bool = False
 
 
 def encode_saved_page(version_id: Cid, page: SavedPage) -> list[dict[str, Value]]:
-    """Make the fields of the records that hold the web page of one version."""
+    """Compress the web page of a bookmark's version, and return the fields of one record per part."""
     data = zlib.compress(bytes([page.is_markdown]) + page.text.encode())
     return [
         {
@@ -39,7 +42,10 @@ def encode_saved_page(version_id: Cid, page: SavedPage) -> list[dict[str, Value]
 
 
 def decode_saved_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | None:
-    """Join the fields of one version's records. Two devices may each have saved a text: the longer counts."""
+    """Reassemble a saved page from the fields of its records, or return None if none is complete.
+
+    Two devices may each have saved a page for the same version. The longer text wins.
+    """
     parts, pages = defaultdict[bytes, dict[int, bytes]](dict), []
     for fields in records:
         match fields:

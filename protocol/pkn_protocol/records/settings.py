@@ -1,4 +1,7 @@
-"""A person's own state as `setting` records: of each key the last one counts (SPEC, Devices, Own state)."""
+"""A person's private state as `setting` records (SPEC, Devices, Own state).
+
+For each key, the newest record wins.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +33,12 @@ class OwnSetting:
         return self.key.partition("/")[2]
 
     def follows(self, other: OwnSetting | None) -> bool:
-        """Tell whether this one takes the place of another one with the same key."""
+        """Tell whether this setting supersedes `other`, which has the same key."""
         return other is None or (self.record.time, self.record.id) > (other.record.time, other.record.id)
 
 
 def own_setting(record: Record, author: AuthorId) -> OwnSetting | None:
-    """Read a record as a part of a person's own state; None if it is something else."""
+    """Parse a record as a private setting of `author`, or return None if it is not one."""
     body = record.body
     if (
         isinstance(body, Setting)
@@ -49,7 +52,11 @@ def own_setting(record: Record, author: AuthorId) -> OwnSetting | None:
 def sign_setting(
     key: str, value: bytes, *, author: AuthorId, device_key: SigningKey, time: int, after: OwnSetting | None
 ) -> OwnSetting:
-    """Sign a value. It follows the one that it was changed from, also where that one's clock was ahead."""
+    """Sign a new value for a setting.
+
+    The record is dated later than `after`, the setting that it replaces, even if that was signed by a clock
+    that was ahead.
+    """
     record = sign_record(
         author=author,
         key=device_key,

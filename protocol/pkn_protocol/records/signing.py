@@ -25,7 +25,7 @@ class Signed(NamedTuple):
 
 
 class SigningKey(Protocol):
-    """Something that signs: a key in memory, or one in a device that never shows it."""
+    """Interface of a signing key, whether it is in memory or in a device that never reveals it."""
 
     @property
     def public(self) -> bytes:
@@ -33,7 +33,7 @@ class SigningKey(Protocol):
         ...
 
     def sign(self, message: bytes) -> bytes:
-        """The detached signature, 64 bytes."""
+        """Return the 64-byte detached signature of a message."""
         ...
 
 
@@ -48,7 +48,7 @@ class Ed25519Key:
 
     @classmethod
     def from_seed(cls, seed: bytes) -> Ed25519Key:
-        """The key of a 32-byte seed (RFC 8032, section 5.1.5).
+        """Derive the key from a 32-byte seed (RFC 8032, section 5.1.5).
 
         Raises:
             ValueError: the seed has another length.
@@ -66,7 +66,7 @@ class Ed25519Key:
         return bytes(nacl.bindings.crypto_sign(message, self._secret)[:SIGNATURE_BYTES])
 
     def agree(self, other: bytes) -> bytes:
-        """The X25519 secret shared with the holder of another Ed25519 key, both keys converted.
+        """Return the secret shared with the owner of another Ed25519 key, by X25519 on both keys.
 
         Raises:
             ValueError: the other key is not a valid point.
@@ -78,7 +78,7 @@ class Ed25519Key:
         return bytes(nacl.bindings.crypto_scalarmult(own_secret, other_public))
 
     def open_box(self, box: bytes) -> bytes | None:
-        """The plaintext of a libsodium sealed box made for this key; None if it is for another one."""
+        """Decrypt a libsodium sealed box, or return None if it was not made for this key."""
         own_secret = nacl.bindings.crypto_sign_ed25519_sk_to_curve25519(self._secret)
         public = nacl.bindings.crypto_scalarmult_base(own_secret)
         try:
@@ -89,14 +89,14 @@ class Ed25519Key:
 
 @lru_cache(maxsize=65536)
 def is_valid_public_key(key: bytes) -> bool:
-    """Whether 32 bytes are a canonical point of the prime-order group, other than the identity."""
+    """Tell whether a key is a canonical 32-byte point of the prime-order group, other than the identity."""
     if len(key) != 32:
         return False
     return bool(nacl.bindings.crypto_core_ed25519_is_valid_point(key))
 
 
 def verify(public: bytes, message: bytes, signature: bytes) -> bool:
-    """Whether `signature` is a strict Ed25519 signature of `message` by `public`."""
+    """Tell whether `signature` is a strict Ed25519 signature of `message` by `public`."""
     if len(signature) != SIGNATURE_BYTES or not is_valid_public_key(public):
         return False
     try:

@@ -1,4 +1,7 @@
-"""The field `source`, by which a colleague's import of the same file finds its item (SPEC, Pages)."""
+"""Hashes for an item's `source` field, which says where the item came from (SPEC, Pages).
+
+A colleague who imports the same file finds the existing item by this hash.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ SOURCE_HASH_BYTES = 8
 
 
 def source_hash_of_copy(original: Cid) -> bytes:
-    """Name the item that a version was copied from, without telling its id to the copy's readers."""
+    """Hash the id of the item that a copy was made from, so that the copy's readers do not learn the id."""
     return source_hash("pkn:", cid_text(original))
 
 

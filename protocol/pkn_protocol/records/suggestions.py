@@ -1,4 +1,4 @@
-"""Suggested changes as they travel in a comment (SPEC, Editing together)."""
+"""Encoding of a suggested change inside a comment (SPEC, Editing together)."""
 
 from __future__ import annotations
 
@@ -13,15 +13,21 @@ from pkn_protocol.values import value_class
 ACCEPTED, DECLINED = "accepted", "declined"
 """The marks of the owner's reply."""
 PACKED_BYTES = 8 * 1024
-"""With 3 KiB of text, the comment still fits into the record that passes it on."""
+"""Size limit of a compressed patch.
+
+With 3 KiB of text, the comment still fits into the record that passes it on.
+"""
 UNPACKED_BYTES = 64 * 1024
 HEADING = "Suggested change:"
-"""In the comment's text, between the writer's message and the change in words."""
+"""The line in a comment's text between the writer's message and the readable form of the change."""
 
 
 @value_class
 class Patch:
-    """A change of text, title and tags. `is_edit`: an open page takes it without a question."""
+    """A suggested change to an item's text, title and tags.
+
+    With `is_edit`, an open page accepts the change without asking.
+    """
 
     diff: str
     title: str | None = None
@@ -31,7 +37,7 @@ class Patch:
 
 
 def pack_patch(patch: Patch) -> bytes | None:
-    """Make the field of a comment; None if the change is too large."""
+    """Encode and compress a patch for a comment's `patch` field, or return None if it is too large."""
     fields: dict[str, Value] = {
         "diff": patch.diff,
         "title": patch.title or "",
@@ -44,9 +50,9 @@ def pack_patch(patch: Patch) -> bytes | None:
 
 
 def patch_of(record: Record) -> Patch | None:
-    """Read the change that a comment suggests; None if there is none, or it is malformed.
+    """Return the patch that a comment suggests, or None if it has none or a malformed one.
 
-    A later version of a comment has none: it could swap the change while the owner reads it.
+    An edited comment never has a patch, since an edit could swap the change while the owner reviews it.
     """
     body = record.body
     if not isinstance(body, Comment) or body.patch is None or not body.base or record.replaces:

@@ -1,4 +1,4 @@
-"""The table that says which item each link of a text means (SPEC, Records, Links)."""
+"""The table in a record that maps each link of its text to the target item (SPEC, Records, Links)."""
 
 from __future__ import annotations
 
@@ -9,16 +9,19 @@ from hashlib import blake2b
 from urllib.parse import unquote
 
 KEY_BYTES = 4
-"""Keys differ within one text only: two of 500 links have the same one in 1 of 34,000 such texts."""
+"""Length of a link's key, which need be unique only within one text.
+
+Two of 500 links collide in 1 of 34,000 such texts.
+"""
 HANDLE_BYTES = 8
-"""As long as a short id, in whose place a handle stands."""
+"""Length of a link's target. A handle replaces a short id, so both have this length."""
 ENTRY_BYTES = KEY_BYTES + HANDLE_BYTES
 ITSELF = bytes(HANDLE_BYTES)
-"""The target of a link to the item that has it."""
+"""The target of a link that points to its own item."""
 NOWHERE = b"\xff" * HANDLE_BYTES
 """The target of a link that means no item, whatever the names of the other targets suggest."""
 TRUNCATED = bytes(KEY_BYTES)
-"""The key that says that the record had no room for all entries."""
+"""The key that marks a table as truncated, because the record had no room for all entries."""
 # Elsewhere a # may belong to the name of a file.
 _ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
 _UNRESOLVED_PREFIX = NOWHERE[:3]
@@ -27,14 +30,17 @@ _NOTE_SUFFIX = re.compile(r"\.(?<=[^/]\.)(?:md|markdown|txt|org|html?)$")
 
 
 def name_key(name: str) -> str:
-    """Spell a title, a file name or a path as links compare it."""
+    """Normalise a title, file name or path to the form in which links compare names."""
     folded = unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()).casefold()
     words = _NOTE_SUFFIX.sub("", folded).replace("_", " ").replace("-", " ").split()
     return " ".join(words).replace(" /", "/").replace("/ ", "/")
 
 
 def wanted_target(key: str) -> bytes:
-    """Make the target of a link that readers resolve by its name. Backlinks are found by it."""
+    """Hash a `name_key` into the target of a link that readers resolve by name.
+
+    Backlinks are looked up by this hash.
+    """
     return (
         _UNRESOLVED_PREFIX
         + blake2b(key.encode(), digest_size=HANDLE_BYTES - len(_UNRESOLVED_PREFIX)).digest()
@@ -42,7 +48,7 @@ def wanted_target(key: str) -> bytes:
 
 
 def hash_former_name(key: str) -> bytes:
-    """Hash a `name_key` for the field `formerly`. So a title that was dropped or erased is not repeated."""
+    """Hash a `name_key` for the field `formerly`, so that a dropped or erased title is not repeated."""
     # Equal to the target of a link by that name, so that backlinks need no plain name.
     return wanted_target(key)
 
@@ -54,12 +60,12 @@ def split_former_names(formerly: bytes | None) -> list[bytes]:
 
 
 def is_open(target: bytes) -> bool:
-    """Tell whether a target names no item: it is `NOWHERE`, or a wanted name."""
+    """Tell whether a target is unresolved: it is `NOWHERE`, or the hash of a name from `wanted_target`."""
     return target.startswith(_UNRESOLVED_PREFIX)
 
 
 def link_key(href: str) -> bytes:
-    """Hash a link, given without the escapes of Markdown and HTML."""
+    """Hash a link into its key in the table. `href` must be free of Markdown and HTML escapes."""
     if href.startswith("[[") and href.endswith("]]"):
         normalised = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
     else:
@@ -68,7 +74,7 @@ def link_key(href: str) -> bytes:
 
 
 def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
-    """Write as many entries as fit into `room` bytes."""
+    """Serialise a table of link targets into `room` bytes, ending in `TRUNCATED` if not all fit."""
     entries = [key + target for key, target in table.items()]
     if len(entries) * ENTRY_BYTES > room:
         entries[max(room // ENTRY_BYTES - 1, 0) :] = [TRUNCATED + ITSELF]
@@ -76,7 +82,7 @@ def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
 
 
 def unpack_targets(packed: bytes | None) -> dict[bytes, bytes]:
-    """Read short ids and handles by the keys of their links."""
+    """Parse a packed table into a mapping from each link's key to its target, a short id or handle."""
     data = packed or b""
     starts = range(0, len(data), ENTRY_BYTES)
     return {

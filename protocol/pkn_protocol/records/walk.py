@@ -1,8 +1,8 @@
-"""Fetching a payload: which blocks are wanted next, given those that came (SPEC, Payloads).
+"""Walk of a payload's block tree, which decides which blocks to fetch next (SPEC, Payloads).
 
-Sans-I/O: the owner asks `wanted` for the next block, or `ahead` for several that may come in any order, and
-hands each to `receive`. Every block is checked against its CID, its length and its place before the walk goes
-below it, so at most `size` bytes are ever asked for.
+It does no I/O. The caller asks `wanted` for the next block, or `ahead` for several that may arrive in any
+order, and passes each to `receive`. Every block is checked against its CID, its length and its place before
+the walk descends into it, so at most the payload's `size` is ever requested.
 """
 
 from __future__ import annotations
@@ -27,8 +27,11 @@ class BadBlock(ValueError):
 
 @value_class
 class WantedBlock:
-    """`level` 0 is a chunk, above are manifests; `stored` bytes of the payload lie at or below it from
-    `offset` on; the block itself has at most `most_bytes`."""
+    """A block to fetch, with its position in the payload's tree.
+
+    `level` is 0 for a chunk and higher for a manifest. The block covers `stored` bytes of the payload,
+    starting at `offset`. The block itself is at most `most_bytes` long.
+    """
 
     cid: Cid
     level: int
@@ -38,7 +41,7 @@ class WantedBlock:
 
 
 def check_block(wanted: WantedBlock, block: bytes) -> None:
-    """Whether bytes are the block that was wanted.
+    """Check that a received block has the digest and the length of the wanted block.
 
     Raises:
         BadBlock: another digest. BadManifest: as `check_length`.
@@ -49,7 +52,7 @@ def check_block(wanted: WantedBlock, block: bytes) -> None:
 
 
 def check_length(wanted: WantedBlock, length: int) -> None:
-    """Whether a block with the right digest has the length of its place.
+    """Check that a chunk, whose digest is correct, has the length that the tree states.
 
     Raises:
         BadManifest: it has not. Whoever named it there is at fault, not who sent it.
@@ -59,7 +62,7 @@ def check_length(wanted: WantedBlock, length: int) -> None:
 
 
 def check_place(wanted: WantedBlock, block: bytes) -> None:
-    """Whether a block with the right digest can stand in its place: a chunk's length, a manifest's shape.
+    """Check that a block with a correct digest fits its place: a chunk's length, a manifest's shape.
 
     Raises:
         BadManifest: as `check_length`.
@@ -71,9 +74,10 @@ def check_place(wanted: WantedBlock, block: bytes) -> None:
 
 
 class PayloadWalk:
-    """The blocks of one payload, manifests before what is below them, chunks in order.
+    """Traversal of one payload's blocks: each manifest before its children, and chunks in order.
 
-    `first` and `last` (exclusive) bound the walk to what holds those bytes of the stored payload.
+    `first` and `last` (exclusive) limit the walk to the blocks that cover this byte range of the stored
+    payload.
     """
 
     def __init__(self, payload: Payload, *, first: int = 0, last: int | None = None) -> None:
@@ -83,7 +87,7 @@ class PayloadWalk:
             raise BadManifest("the root is not of the kind that the size demands")
         self._range_start = first
         self._range_end = stored_bytes if last is None else last
-        # What is to come, the next one last.
+        # The blocks still to fetch. The next one is at the end.
         self._stack = [_make_wanted_block(payload.cid, levels, 0, stored_bytes)]
 
     @property
@@ -92,8 +96,11 @@ class PayloadWalk:
         return self._stack[-1] if self._stack else None
 
     def ahead(self, most: int, *, begin: int = 0) -> list[WantedBlock]:
-        """The next blocks in order, at most so many; from the one that holds the stored byte `begin` on, then
-        those before it. No chunk is among them whose manifest has not come."""
+        """Return up to `most` of the next wanted blocks, in order.
+
+        The list starts at the block that covers the stored byte `begin`, and then wraps round to earlier
+        blocks. It has no chunk whose manifest is still missing.
+        """
         stack = self._stack
         start = len(stack)
         if begin:
@@ -106,7 +113,7 @@ class PayloadWalk:
         return blocks
 
     def receive(self, block: bytes, wanted: WantedBlock | None = None) -> WantedBlock:
-        """Take a block that was wanted (None: the next one), checked; returns what it was.
+        """Check and accept a block for `wanted` (by default the next one), and return its description.
 
         Raises:
             BadBlock: it is not that block. BadManifest: it is, and its author's tree is invalid.
@@ -117,11 +124,11 @@ class PayloadWalk:
         return wanted
 
     def chunks_below(self, manifest: bytes, wanted: WantedBlock | None = None) -> None:
-        """Take a manifest from the own disk, whose digest was checked when it was stored."""
+        """Queue the children of a locally stored manifest, whose digest was checked on storing."""
         self._descend(manifest, wanted or self._stack[-1])
 
     def pass_over(self, wanted: WantedBlock | None = None) -> WantedBlock:
-        """Leave out a chunk that is already held."""
+        """Skip a chunk that is already stored."""
         return self._stack.pop(self._index_of(wanted or self._stack[-1]))
 
     def _index_of(self, wanted: WantedBlock) -> int:

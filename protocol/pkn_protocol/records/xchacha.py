@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.ciphers.algorithms import ChaCha20
 
 LARGE_BYTES = 64 * 1024
-"""From here on OpenSSL saves clearly more than the subkey costs."""
+"""The size from which OpenSSL is used, since it then saves clearly more than the subkey costs."""
 _CHACHA_CONSTANT = b"expand 32-byte k"
 _EIGHT_UINT32 = struct.Struct("<8I")
 

@@ -1,4 +1,4 @@
-"""Rules for which sketches count in search (SPEC, Search, Sketches that lie)."""
+"""Rules for which sketches (compact word lists of items) search trusts (SPEC, Search, Sketches that lie)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _stemming_language(tag: str) -> str:
 
 
 def counted_sketch(item: Item) -> bytes | None:
-    """Return the sketch that counts until the item's text refutes it. It may not decode.
+    """Return an item's sketch if search may trust it until the text refutes it. It may fail to decode.
 
     An item with no payload, or an empty one, has no text to fetch. Its sketch is checked now, against title
     and address. Only texts and documents have sketches. A document's sketch is never checked, since programs

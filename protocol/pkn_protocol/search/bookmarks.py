@@ -1,4 +1,4 @@
-"""Bookmarks in search: the words of their pages, and addresses of one page (SPEC, Search, Bookmarks)."""
+"""Bookmarks in search: the words of bookmarked pages, and canonical URLs (SPEC, Search, Bookmarks)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _TRACKING_PARAMETERS = ("utm_", "fbclid=", "gclid=", "msclkid=", "mc_cid=", "mc_
 
 
 def has_page(record: Record) -> bool:
-    """Tell whether a record claims the words of a web page."""
+    """Tell whether a record is a bookmark with a sketch of its web page's words."""
     item = record.body
     return (
         record.kind == "bookmark"
@@ -21,9 +21,9 @@ def has_page(record: Record) -> bool:
 
 
 def page_words(record: Record) -> Sketch | None:
-    """Decode the words that a record claims for its page.
+    """Decode a bookmark's sketch of its web page, or return None if it has no valid one.
 
-    No text can refute them, so count them only for authors within the horizon.
+    The sketch cannot be checked against a text, so trust it only from authors within the horizon.
     """
     item = record.body
     if not isinstance(item, Item) or not has_page(record):
@@ -43,7 +43,7 @@ def address_of(record: Record) -> str | None:
 
 
 def canonical_address(url: str) -> str:
-    """Reduce the spellings of a web address to one, for comparing."""
+    """Normalise a URL, so that different spellings of the same address compare equal."""
     try:
         parts = urlsplit(url)
         port = "" if parts.port in (None, 80, 443) else f":{parts.port}"

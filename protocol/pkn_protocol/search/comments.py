@@ -30,9 +30,12 @@ def language_of_comments(item: Item | None) -> str:
 
 
 MIN_COMMENT_SHARE = 0.1
-"""People whose voucher vouches for dozens fall below this."""
+"""The lowest `rank.comment_share` with which a comment adds an item to the results.
+
+People whose voucher vouches for dozens fall below it.
+"""
 MAX_ITEMS_FROM_COMMENTS = 3
-"""Most items in a result that come from comments by people behind one trusted person."""
+"""Limit of the items that comments add to a result, for all people behind one trusted person."""
 
 
 def may_bring_up(share: float, items: int) -> bool:

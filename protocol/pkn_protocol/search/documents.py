@@ -61,7 +61,10 @@ def terms_of(
 
 
 def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | None = None) -> Terms:
-    """Return the terms without names and without word forms unknown to analysis 1."""
+    """Return a record's terms like `terms_of`, but only the word forms of text analysis version 1.
+
+    The stems of the item's name (`names_of`) are not added.
+    """
     item = record.body
     if not isinstance(item, Item):
         return Terms({}, 0)
@@ -98,11 +101,11 @@ def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = Non
 def build_indexed_text(
     item: Item, content: str, stems: TextStems, strip_markdown: Callable[[str], str] | None = None
 ) -> IndexedText:
-    """Make `text_stems` from `item_stems`."""
+    """Build the result of `text_stems` from stems that `item_stems` has already computed."""
     if item.payload is None:
         return stems_for_index(stems, listed_words(content))
     if strip_markdown is None and item.payload.type.startswith("text/markdown"):
-        # Its headings count all the same.
+        # There is no function to strip the Markdown, but the text's headings should still count.
         strip_markdown = str
     return index_text(
         content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, strip_markup=strip_markdown
@@ -199,7 +202,10 @@ def full_text_score(
 def full_text_scores(
     texts: Sequence[tuple[TermVector, Mapping[int, int]]], query: Query, statistics: Statistics
 ) -> list[float]:
-    """Give each (vector, names) its `full_text_score`. A title counts as much as any heading among them."""
+    """Return the `full_text_score` of each (vector, names) pair.
+
+    A term in a text's title scores at least as much as that term does in the headings of the other texts.
+    """
     rows = [_count_terms(vector, names, query) for vector, names in texts]
     term_count = len(query.terms)
     title_terms_by_text = [
@@ -234,7 +240,7 @@ def full_text_scores(
 
 
 def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
-    """Count each term in a text, and then each in its headings."""
+    """Return the count of each query term in a text, followed by the count of each in its headings."""
     row, counts = [0] * (2 * len(query.terms)), vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):
         count = counts[key] or 1

@@ -21,11 +21,11 @@ item, so many weak matches cannot outweigh a few good ones."""
 ASKED = 10
 """Number of top experts who see a question in their news."""
 MIN_SHARE_OF_BEST = 0.25
-"""Least score relative to the best expert, so that a passing mention does not count."""
+"""Minimum score relative to the best expert's, so that a passing mention does not count."""
 _MIN_COVERED_WORDS, _MIN_COVERED_WEIGHT = 3, 0.5
-"""The threshold for a question that is like another."""
+"""The number of a question's words, and the share of their weight, that a note must cover."""
 MIN_SHARED_WORDS = 2
-"""A note that may answer by its words has so many of the question's, or all of fewer."""
+"""Words that a note must share with a question to match by words; all if the question has fewer."""
 _TITLE_WEIGHT = 0.7
 _RELEVANCE_WEIGHT = 0.3
 _T = TypeVar("_T")
@@ -43,12 +43,12 @@ WORD_THRESHOLD = Threshold(0.87, 0.85)
 MEANING_THRESHOLD = Threshold(0.76, 0.95)
 """`bench.may_know` measures both thresholds."""
 SUGGESTION_LANGUAGE = "en"
-"""`MEANING_THRESHOLD` holds for texts in this language and the model `english`.
+"""The language for which `MEANING_THRESHOLD` is valid, with the model `english`.
 
-Others gained no precision.
+Other languages and models gained no precision.
 """
 MIN_RELEVANCE = WORD_THRESHOLD.score - _TITLE_WEIGHT
-"""Below it, not even a title with all words reaches the threshold."""
+"""The relevance below which even a title with all query words cannot reach `WORD_THRESHOLD`."""
 
 
 @value_class
@@ -98,9 +98,9 @@ def score_by_meaning(cosine: float, relevance: float) -> float:
 
 
 def find_covering_notes(weights: Sequence[float], notes_by_word: Sequence[NDArray[np.uint32]]) -> set[int]:
-    """Pick the notes that have enough of a question's words, given each word's weight and notes.
+    """Return the notes that have enough of a question's words, given each word's weight and notes.
 
-    Words that no note has weigh most, so one word in common makes nobody an expert.
+    Words that occur in no note weigh most, so a single shared word is not enough to make an expert.
     """
     notes, note_indices, counts = np.unique(
         np.concatenate(notes_by_word), return_inverse=True, return_counts=True

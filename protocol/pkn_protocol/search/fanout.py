@@ -32,18 +32,20 @@ _MAX_EXTRA_NODES = 1
 
 @value_class
 class AskPeer:
+    """An effect: send the query to a device, with the budget that it may spend."""
+
     device: DeviceId
     budget: Budget
 
 
 @value_class
 class TopChanged:
-    """The top results changed and are worth showing."""
+    """An effect: the top results changed and are worth showing."""
 
 
 @value_class
 class Finished:
-    """The query ended. It is `complete` if every asked peer answered."""
+    """An effect: the query ended. It is `complete` if every asked peer answered."""
 
     complete: bool
 
@@ -53,11 +55,11 @@ Effect: TypeAlias = AskPeer | TopChanged | Finished
 
 @dataclass(slots=True)
 class FanOut:
-    """The fan-out of one query. Times are milliseconds of a monotonic clock.
+    """The state machine that sends one query to peers. Times are milliseconds of a monotonic clock.
 
-    It asks the best peers first, AT_ONCE at a time, and colleagues at once. The caller scores hits. The query
-    ends when all asked peers have answered or failed, but for those with `silences`. The caller has the
-    deadline, and calls `stop` then.
+    It asks the best peers first, `AT_ONCE` at a time, and colleagues immediately. The caller scores hits. The
+    query ends when all asked peers have answered or failed, apart from recently unresponsive peers
+    (`PeerCandidate.silences`). The caller keeps the overall deadline, and calls `stop` when it passes.
     """
 
     limit: int
@@ -94,7 +96,7 @@ class FanOut:
     def answered(
         self, device: DeviceId, scores: Mapping[Cid, float], now: float, *, more: bool = False
     ) -> list[Effect]:
-        """Take a peer's answer, scored locally. With `more`, one part of forwarded answers may follow."""
+        """Handle a peer's answer, scored locally. With `more`, one part of forwarded answers may follow."""
         asked_peer = self._asked.get(device)
         if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
             return []
@@ -237,7 +239,7 @@ class FanOut:
         return replace(even_share, nodes=min(max(even_share.nodes, extra_nodes), self._nodes - 1))
 
     def _is_worth_asking(self, candidate: PeerCandidate, now: float) -> bool:
-        """Tell whether a peer may still change or confirm a top that has settled."""
+        """Tell whether a peer may still change or confirm the top results after they have settled."""
         if now < self._patience.confirming_until and self._patience.may_confirm(candidate):
             return True
         if candidate.distance is None or candidate.knows_others:

@@ -1,4 +1,4 @@
-"""The text score by words and meaning together (SPEC, Search, Meaning)."""
+"""Blending of keyword score and embedding similarity into one text score (SPEC, Search, Meaning)."""
 
 from __future__ import annotations
 
@@ -9,13 +9,16 @@ from pkn_protocol.values import value_class
 QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
 """Share of meaning in the score. Keywords are often names, which a model does not know."""
 MAX_KEYWORDS = 3
+"""A query with more words than this counts as a question."""
 SURE_PLACE = 3
-"""The item nearest to a question is lifted to this place. The sum alone would put it behind all texts that
-share a word such as "get"."""
+"""The position in the results to which the item nearest in meaning to a question is lifted.
+
+The blended score alone would put it behind all texts that share a word such as "get".
+"""
 MIN_COSINE = 0.4
-"""For an item without any word of the query."""
+"""The cosine similarity that an item needs if it has no word of the query."""
 MAX_EMBEDDED_REMOTE_HITS = 30
-"""Far results whose titles and excerpts the asker embeds for one question. They take about a second."""
+"""Remote results whose titles and excerpts the asker embeds for one question, in about a second."""
 
 
 def is_question(text: str) -> bool:
@@ -24,16 +27,22 @@ def is_question(text: str) -> bool:
 
 
 def least_cosine(unrelated: float) -> float:
-    """Return the floor of a model, from its cosine for unrelated texts. Some models give these 0.7."""
+    """Return the minimum cosine for a match, given the model's cosine for unrelated texts.
+
+    Some models give unrelated texts a cosine of 0.7.
+    """
     return max(MIN_COSINE, unrelated + (1 - unrelated) / 3)
 
 
 @value_class
 class Blend:
-    """The scales of one query. Scores keep the unit of words, so that answers of peers compare.
+    """The parameters that blend keyword score and embedding similarity for one query.
 
-    `known` is the share of the query's terms that the index has, for a model of several languages. The few
-    words of a foreign question that match mostly do so by chance.
+    Blended scores keep the unit of keyword scores, so that they can be compared with peers' answers. `weight`
+    is the share of meaning, and `best_words` the keyword score of the best hit.
+
+    `known` is the share of the query's terms that the index has, for a multilingual model. The few words of a
+    foreign question that match mostly do so by chance.
     """
 
     weight: float

@@ -63,13 +63,16 @@ def hash_title_word(word: str) -> int:
 
 
 def title_index_keys(item: Item) -> dict[int, int]:
-    """Return the further name postings by which a title is found whole, and a short one by its stop words."""
+    """Return the extra index keys of an item's title, each with class 0.
+
+    One key finds the title as a whole. A short title also gets a key for each of its stop words.
+    """
     words = plain_words(item.title) if item.title.count(" ") < _MAX_TITLE_WORDS else ()
     return dict.fromkeys((hash_title(item.title), *map(hash_title_word, filter(stop_languages, words))), 0)
 
 
 def naming_terms(terms: Sequence[Term]) -> list[int]:
-    """Return the positions of terms that can match a name. Stop words count only if all terms are such."""
+    """Return the positions of the terms that can match a name: the non-stop words, or else all terms."""
     content_positions = [position for position, term in enumerate(terms) if not term.is_stop_word]
     return content_positions or list(range(len(terms)))
 

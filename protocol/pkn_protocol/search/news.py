@@ -13,7 +13,10 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
 BUNDLE_ABOVE = 5
-"""More news of one kind by one person share a line, since a first sync can bring a thousand items."""
+"""More than this many news of one kind by one person are bundled into one line.
+
+A first sync can bring a thousand items.
+"""
 
 
 class Reason(StrEnum):
@@ -39,7 +42,7 @@ _DISPLAY_ORDER = {reason: place for place, reason in enumerate(Reason)}
 
 @value_class
 class Arrival:
-    """A received item or remark, from the reader's view.
+    """The facts about a received item or remark that decide whether it is news for the reader.
 
     - `near`: its author is within the horizon.
     - `later`: it is not the item's first version.
@@ -123,12 +126,15 @@ class Line:
     newest: NewsPiece
     count: int
     first: int
-    """Their lowest `seq`."""
+    """The lowest `seq` among the line's pieces."""
 
 
 @value_class
 class NewsDigest:
-    """News in display order. `left` lines did not fit. The lines cover every `seq` through `upto`."""
+    """The lines of news to show, in display order.
+
+    `left` counts the lines that did not fit. The lines cover every `seq` up to and including `upto`.
+    """
 
     lines: tuple[Line, ...]
     left: int
@@ -170,6 +176,7 @@ def count_lines(sizes: Mapping[BundleKey, int]) -> int:
 
 
 def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]]:
+    """Group the pieces of news that may be bundled into one line."""
     groups: dict[BundleKey, list[NewsPiece]] = defaultdict(list)
     # An enum's members are slow to look up.
     match, feed, published = Reason.MATCH, Reason.FEED, Reason.PUBLISHED
@@ -188,6 +195,7 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
 
 
 def _max_separate_lines(group: BundleKey, bundle_above: int) -> int:
+    """Return how many pieces of a group may have a line each before they are bundled."""
     return 1 if group[1] == "rating" else bundle_above
 
 

@@ -19,7 +19,7 @@ PASSAGE_CHARS = 240
 READ_CHARS = 200_000
 """Only this much of a text is searched for passages."""
 _MAX_LEAD_IN_CHARS = 60
-"""Most characters before the first mark. A sentence start shortens the lead."""
+"""Limit of the characters shown before the first mark. A sentence start shortens this lead-in."""
 _MAX_PHRASE_GAP_CHARS = 2
 """Marked words at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
@@ -163,6 +163,7 @@ def _passage_start(text: str, first_mark: int) -> int:
 
 
 def _passage_end(text: str, begin: int, max_end: int) -> int:
+    """Return the word boundary shortly before `max_end`, or `max_end` itself if there is none."""
     if max_end >= len(text):
         return len(text)
     for end in range(max_end, max(begin + 1, max_end - 20), -1):

@@ -1,4 +1,4 @@
-"""Estimates of when a peer's answer is overdue, so that the next peer is asked (SPEC, Search).
+"""Adaptive timeouts that decide when a peer's answer is overdue and the next peer is asked (SPEC, Search).
 
 A query no longer ends by `due`, `give_up_at` or `slow`. They stay because they were released.
 """
@@ -60,6 +60,8 @@ class PeerCandidate:
 
 
 class State(Enum):
+    """The state of an asked peer's answer."""
+
     WAITED_FOR = auto()
     ANSWERED = auto()
     FAILED = auto()
@@ -78,7 +80,7 @@ class AskedPeer:
 
 @dataclass(slots=True)
 class Patience:
-    """The timeouts of one query, in milliseconds."""
+    """The adaptive timeouts of one query, in milliseconds, estimated from the answers so far."""
 
     answers: int = 0
     """Number of peers whose answers are complete."""
@@ -97,7 +99,7 @@ class Patience:
         self.confirming_until = now + CONFIRMING_MS
 
     def learn(self, asked: AskedPeer, now: float, *, more: bool) -> None:
-        """Note a part of an answer. Only one-part answers update the expected time."""
+        """Record how long a peer took to answer. Only one-part answers update the expected time."""
         if asked.parts:
             return
         duration, peer = now - asked.since, asked.candidate

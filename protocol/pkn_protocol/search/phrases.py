@@ -15,18 +15,18 @@ from pkn_protocol.text.normal import without_accents
 Phrases = Sequence[Sequence[str]]
 _LETTERS = re.compile(rb"[a-z]+")
 _SHORT_TEXT_CHARS = 1000
-"""A passage is read at once."""
+"""A text up to this length, such as a passage, is tokenised without the quicker pre-checks."""
 _NORMALISE_PIECE_CHARS = 256
 """Normalisation sorts consecutive combining marks in quadratic time, so it runs in pieces."""
 
 
 def has_phrases(text: str, phrases: Phrases) -> bool:
-    """Tell whether a text has all the phrases, given as normal words."""
+    """Tell whether a text contains all the phrases, each given as normalised words."""
     return not phrases or _contains_phrases(text, phrases, require_all=True)
 
 
 def has_any_phrase(text: str, phrases: Phrases) -> bool:
-    """Tell whether a text has any of the phrases, given as normal words."""
+    """Tell whether a text contains any of the phrases, each given as normalised words."""
     return bool(phrases) and _contains_phrases(text, phrases, require_all=False)
 
 
@@ -40,7 +40,7 @@ def _contains_phrases(text: str, phrases: Phrases, *, require_all: bool) -> bool
     letters, combine = _to_ascii(text), all if require_all else any
     if not combine(_may_contain(letters, phrase) for phrase in phrases):
         return False
-    # Most others have it letter for letter, and then its line is enough to read.
+    # Most other texts have the phrase letter for letter, so it is enough to tokenise that line.
     lines = (_find_line_with(text, phrase) for phrase in phrases)
     if combine(_match_tokenised(line, [phrase], all) for line, phrase in zip(lines, phrases, strict=True)):
         return True
@@ -54,6 +54,7 @@ def _find_line_with(text: str, phrase: Sequence[str]) -> str:
 
 
 def _match_tokenised(text: str, phrases: Phrases, combine: Callable[[Iterable[bool]], bool]) -> bool:
+    """Tokenise a text and look for each phrase. `combine` is `all` or `any`."""
     joined_words = _fold_and_pad(plain_words(text))
     # Peers who do not tell C# from C ask for the phrase with a C.
     loosely_joined = joined_words
@@ -84,14 +85,17 @@ def _to_ascii(text: str) -> bytes:
 
 
 def _may_contain(letters: bytes, phrase: Sequence[str]) -> bool:
-    """Tell whether a text `_to_ascii` allows a phrase. A truncated word always passes."""
+    """Tell quickly whether a text, reduced by `_to_ascii`, could contain a phrase.
+
+    A phrase with a truncated word always passes.
+    """
     if any(len(word) >= WORD_CHARS for word in phrase):
         return True
     return re.search(b"[^a-z]*+".join(_LETTERS.findall(_to_ascii(" ".join(phrase)))), letters) is not None
 
 
 def fold_words(words: Sequence[str]) -> str:
-    """Join normal words without their accents and points, as phrases are compared."""
+    """Join normalised words and strip accents and vowel points, giving the form that phrases compare in."""
     return without_accents(without_points(" ".join(words)))
 
 

@@ -18,20 +18,23 @@ from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, pr
 from pkn_protocol.values import dataclass, value_class
 
 MAX_QUERY_CHARS = 8192
-"""A few pasted paragraphs."""
+"""Length limit of a query, enough for a few pasted paragraphs."""
 MAX_QUERY_TERMS = 1024
 """Most distinct terms looked up locally. Further terms add little."""
 MAX_SENT_CHARS = 1000
 MAX_SENT_TERMS = 64
-"""Scored and excluded terms together. Each costs every asked peer an index lookup."""
+"""Limit of scored and excluded terms sent to peers. Each costs every asked peer an index lookup."""
 _MAX_SENT_WORD_BYTES = 256
 
 _MIN_STOP_WORDS = 2
-"""A single stop word may be intended, or belong to another language."""
+"""Stop words are dropped only from a query with at least this many.
+
+A single stop word may be intended, or belong to another language.
+"""
 _JAPANESE_PARTICLES = frozenset("がでとにのはへもやを")
 _QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
 _EXCLUSION_DASH = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
-"""Two dashes begin an option, and a dash before a number is its sign."""
+"""A dash that excludes a word. Two dashes begin an option, and a dash before a number is its sign."""
 _HIRAGANA_RANGE = ("\u3041", "\u309f")
 
 
@@ -42,15 +45,15 @@ class BadQuery(ValueError):
 
 
 class EmptyQuery(BadQuery):
-    """No word to look for."""
+    """The query has no word to search for."""
 
 
 class QueryTooLong(BadQuery):
-    """More than MAX_QUERY_CHARS characters."""
+    """The query has more than `MAX_QUERY_CHARS` characters."""
 
 
 class TooManyTerms(BadQuery):
-    """More than MAX_QUERY_TERMS excluded words."""
+    """The query excludes more than `MAX_QUERY_TERMS` words."""
 
 
 @value_class
@@ -66,7 +69,7 @@ class Term:
 
     @property
     def is_stop_word(self) -> bool:
-        """It is a stop word of some language, and not meant as a name such as IT."""
+        """Whether the word is a stop word in some language, and not meant as a name such as IT."""
         return bool(stop_languages(self.word)) and stem_hash(self.word.upper()) not in self.local
 
 
@@ -88,12 +91,12 @@ class Query:
 
     @cached_property
     def words(self) -> tuple[str, ...]:
-        """All normal words as typed, stop words and excluded ones too."""
+        """All normalised words in the typed order, including stop words and excluded words."""
         return tuple(plain_words(self.text))
 
     @cached_property
     def content_terms(self) -> tuple[Term, ...]:
-        """The terms that are no stop words."""
+        """The terms that are not stop words."""
         return tuple(term for term in self.terms if not term.is_stop_word)
 
     @cached_property
@@ -103,17 +106,20 @@ class Query:
 
     @cached_property
     def heading_keys(self) -> tuple[frozenset[int], ...]:
-        """The keys of each term in headings."""
+        """For each term, the index keys under which it is found in headings."""
         return tuple(heading_keys(term.stems) for term in self.terms)
 
     @cached_property
     def keys(self) -> frozenset[int]:
-        """The stems, and their keys in headings."""
+        """All index keys to look up: the stems and their `heading_keys`."""
         return self.stems.union(*self.heading_keys)
 
     @cached_property
     def columns_by_key(self) -> Mapping[int, Sequence[int]]:
-        """The positions of each key among the terms, which are followed by the `heading_keys`."""
+        """The columns that each index key counts towards in a row of term frequencies.
+
+        A row has one column for each term, and then one for each term's `heading_keys`.
+        """
         columns: dict[int, list[int]] = {}
         for column, keys in enumerate((*(term.stems for term in self.terms), *self.heading_keys)):
             for key in keys:
@@ -122,22 +128,25 @@ class Query:
 
     @cached_property
     def term_index_by_stem(self) -> Mapping[int, int]:
-        """The position of the first term with each stem."""
+        """A mapping from each stem to the position of the first term that has it."""
         return {stem: number for number, term in reversed([*enumerate(self.terms)]) for stem in term.stems}
 
     @property
     def quoted(self) -> tuple[Term, ...]:
-        """The terms of phrases. Summaries can test only these, not their order."""
+        """The terms inside quoted phrases. A summary can show that they occur, but not their order."""
         phrase_words = {word for phrase in self.phrases for word in phrase}
         return tuple(term for term in self.terms if term.word in phrase_words and term.stems - term.local)
 
     @property
     def unquoted(self) -> tuple[Term, ...]:
-        """The terms that no phrase binds."""
+        """The terms that are not part of any quoted phrase."""
         return tuple(term for term in self.terms if all(term.word not in phrase for phrase in self.phrases))
 
     def also_matching(self, stems: Mapping[str, frozenset[int]], words: Collection[str] = ()) -> Query:
-        """Give some words further stems, which are local. They are those of `words`."""
+        """Return a copy of the query in which some terms also match extra, local stems.
+
+        `stems` maps a term's word to its extra stems. `words` are the words that these stems come from.
+        """
         terms = tuple(
             Term(term.word, term.stems | extra_stems, term.local | (extra_stems - term.stems))
             if (extra_stems := stems.get(term.word))
@@ -218,7 +227,11 @@ def parse_query(
 
 
 def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
-    """Take a lone `will` for a name, but not the verb of "Will I …", nor words of a sentence in capitals."""
+    """Decide which stop words are meant as names.
+
+    A lone `will` is taken as a name. The verb in "Will I …" is not, nor are the words of a sentence in
+    capitals.
+    """
     if len(words) == 1:
         [word] = words
         return [word._replace(names=(*word.names, word.word.upper()))] if stop_languages(word.word) else words
@@ -233,7 +246,7 @@ def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
 
 
 def straighten_quotes(text: str) -> str:
-    """Replace the pairs of quotation marks that phones and word processors write."""
+    """Replace paired typographic quotes, as phones and word processors write them, with straight ones."""
     return text if text.isascii() else _QUOTED.sub(lambda pair: f'"{pair[0][1:-1]}"', text)
 
 
@@ -247,7 +260,7 @@ def excluded_parts(text: str) -> tuple[str, ...]:
 
 
 def without_phrases(text: str) -> str:
-    """Take the quotes off a query's phrases. Excluded ones keep theirs."""
+    """Remove the quotes around a query's phrases, except around excluded phrases."""
     return " ".join(
         (f'-"{part}"' if quoted else f"-{part}")
         if is_excluded
@@ -305,7 +318,11 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 
 
 def rebuild_query_text(query: Query) -> str:
-    """Return a peer's query as typed. One that was too long has its phrases and exclusions beside `text`."""
+    """Rebuild the typed form of a query that a peer sent.
+
+    The `text` of an overlong query lacks its phrases and exclusions, so these are appended from the other
+    fields.
+    """
     text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
     if any(quoted or is_excluded for _, quoted, is_excluded in _split_query(text)):
         return text

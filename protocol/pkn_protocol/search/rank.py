@@ -41,14 +41,14 @@ class Weights:
 
 
 MUCH_STEMS = 256
-"""Distinct stems of some two pages of text."""
+"""The number of distinct stems in about two pages of text. See `claims_much`."""
 COMMENT_SHARE = 0.5
 """Largest weight of a word in a comment, relative to a word in the item's text."""
 DEFAULT_WEIGHTS = Weights()
 PASSER_BY_FACTOR = 1e-9
 """Factor for a stranger whom no friend stands behind. It is below the ratio of any two text scores."""
 SOLVED_FACTOR = 1.5
-"""Factor for a solved question by a known person. It outweighs the lead of a newer repetition."""
+"""Factor for a solved question by a known person. It outweighs the freshness of a newer duplicate."""
 _NEUTRAL_RATING, _BEST_RATING = 3, 5
 """The neutral and the best rating."""
 _AGELESS_KINDS = frozenset({"page", "file"})
@@ -56,7 +56,7 @@ _AGELESS_KINDS = frozenset({"page", "file"})
 
 @value_class
 class Rank:
-    """Each factor of a hit's score, for `--explain`."""
+    """A hit's score, broken down into its factors for `--explain`."""
 
     text: float
     distance: float
@@ -136,9 +136,10 @@ def rank_as_passer_by(stranger_rank: Rank, weights: Weights) -> Rank:
 
 
 def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights: Weights) -> Rank:
-    """Rank a stranger's hit as if its supplier, of that distance and weight, vouched for the author.
+    """Rank a stranger's hit as if the person who supplied it had vouched for its author.
 
-    A weight of strangers that the reader has lowered holds for it too.
+    `distance` and `weight` are the supplier's. If the reader has lowered the factor for strangers, that
+    factor still applies.
     """
     stranger_factor, author_distance = weights.distance[None], max(distance, 1) + 1
     is_lowered = stranger_factor < DEFAULT_WEIGHTS.distance[None]
@@ -181,7 +182,10 @@ def comment_share(distance: int | None, weight: float | None, weights: Weights =
 def _crowd_factor(
     distance_factor: float, distance: int | None, weight: float | None, weights: Weights
 ) -> float:
-    """Return the factor that moves a crowd behind one voucher towards strangers."""
+    """Return the factor that lowers an author's rank if their voucher vouches for many people.
+
+    The larger that crowd, the closer the author ranks to a stranger.
+    """
     advantage = 1.0 if distance is None else _advantage_share(distance, weight, weights)
     stranger_factor = weights.distance[None]
     return (
@@ -192,7 +196,7 @@ def _crowd_factor(
 
 
 def _advantage_share(distance: int, weight: float | None, weights: Weights) -> float:
-    """Return a person's share of the lead that their distance has over strangers."""
+    """Return the share that a person gets of their distance's advantage over strangers, at most 1."""
     if weight is None or distance < 2:
         return 1.0
     # The quotient is 1/n for each of the n people that a voucher vouches for.

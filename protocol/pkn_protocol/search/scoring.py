@@ -13,10 +13,13 @@ K1 = 1.2
 B = 0.75
 _RELEVANCE_UNIT = 1_000_000
 _FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
-"""The maximum is less than any author reaches by signing a note whose title is the query."""
+"""A peer's relevance counts in full up to the first value, and is then squeezed below the second.
+
+The maximum is less than any author reaches by signing a note whose title is the query.
+"""
 _SIGNIFICANT_BITS = 4
 _TYPICAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
-"""The stems of a page, and the number of documents whose own mean counts."""
+"""The stems in a typical page, and the number of documents from which their real mean is used."""
 
 
 @dataclass(frozen=True)
@@ -36,19 +39,22 @@ class Statistics:
         return tuple(log1p((max(self.documents, df) - df + 0.5) / (df + 0.5)) for df in self.frequencies)
 
     def as_told(self) -> Statistics:
-        """Return the rounded statistics that peers get."""
+        """Return the statistics in the rounded form that is sent to peers."""
         return Statistics(
             rounded(self.documents), float(round(self.mean_length)), tuple(map(rounded, self.frequencies))
         )
 
 
 def score_to_relevance(score: float, statistics: Statistics) -> int:
-    """Free a text score from the rarity of its words on this computer. The least score stays positive."""
+    """Convert a text score to a relevance, which does not depend on how rare the words are locally.
+
+    The result is rounded up, so that the smallest score stays positive.
+    """
     return ceil(_RELEVANCE_UNIT * score / sum(statistics.weights()))
 
 
 def relevance_to_score(relevance: int, total_weight: float) -> float:
-    """Turn a peer's relevance into a text score, given the sum of the term weights here."""
+    """Convert the relevance that a peer claims to a text score, given the sum of local term weights."""
     claim = relevance / _RELEVANCE_UNIT
     if claim > _FULL_RELEVANCE:
         # A plain cap would lose the order of the best hits.
@@ -57,12 +63,15 @@ def relevance_to_score(relevance: int, total_weight: float) -> float:
 
 
 def corrected_mean_length(documents: int, mean_length: float) -> float:
-    """Correct the mean length of few documents. By an empty home's, each long text of a peer would lose."""
+    """Return the mean document length, raised towards a typical length if there are few documents.
+
+    With the mean of an almost empty index, every long text of a peer would score badly.
+    """
     return max(mean_length, _TYPICAL_LENGTH * (1 - documents / _ENOUGH_DOCUMENTS))
 
 
 def rounded(number: int) -> int:
-    """Keep a count's four leading bits. That suffices for scores and hides what a peer holds."""
+    """Round a count down to its four leading bits. That suffices for scores and hides what a peer stores."""
     dropped_bits = number.bit_length() - _SIGNIFICANT_BITS
     return number if dropped_bits <= 0 else (number >> dropped_bits) << dropped_bits
 

@@ -52,10 +52,10 @@ def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[
 
 
 def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[str]) -> str | None:
-    """Return a word of the texts with this stem, as written.
+    """Find a word with this stem in the texts, and return it as it is written there.
 
-    Prefer a word in `meant`, then one that differs in its ending. Return None otherwise, as after a hash
-    collision.
+    A word in `meant` is preferred, then a word that differs from one of these only in its ending. Return None
+    otherwise, as after a hash collision.
     """
     fallback: str | None = None
     analyser = Analyser(analysed_as(lang))

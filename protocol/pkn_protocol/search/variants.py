@@ -20,19 +20,21 @@ from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import dataclass, value_class
 
 NEAR = 0.8
-"""The least similarity of near-duplicates."""
+"""The minimum similarity of near-duplicates."""
 STILL_A_CUTTING = 0.25
 """A cutting less similar than this counts as a separate text."""
 MIN_COMPARED_STEMS = 8
-"""Shorter texts are alike by chance."""
+"""Texts need this many stems to be compared by similarity, since shorter ones are alike by chance."""
 _ROUNDING_MARGIN = 1e-6
 _TABLE_SLOTS = 1024
 """Size of the table in which stems are compared. Stems in one slot only make texts look more alike."""
 _INTEGER_FREQUENCIES = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
-"""The frequencies as whole numbers. Those of one sketch add up to less than 2^16."""
+"""`CLASS_FREQUENCY` in fifths, as integers. The values of one sketch add up to less than 2^16."""
 
 
 class Likeness(StrEnum):
+    """The way in which one search result is a variant of another."""
+
     SAME = "same"
     NEAR_DUPLICATE = "near-duplicate"
     CUTTING = "cutting"
@@ -40,7 +42,7 @@ class Likeness(StrEnum):
 
 @value_class
 class Ranked:
-    """A match. `standing` is its author's factor in the rank.
+    """A search match to be grouped with its variants. `standing` is its author's factor in the rank.
 
     A team's pages are often made from one template, so two of them are variants only if they are the same.
     """
@@ -59,7 +61,7 @@ class VariantGroup:
 
 
 class Variants:
-    """Grouping of one query's matches."""
+    """Grouping of one query's matches, so that copies and near-duplicates appear as one result."""
 
     def __init__(self) -> None:
         self._classes_cache: dict[Cid, Mapping[int, int]] = {}
@@ -161,7 +163,7 @@ class Variants:
 
 
 def _are_separate_questions(shown: Record, other: Record) -> bool:
-    """Tell whether a match has answers of its own, which the same words elsewhere would hide."""
+    """Tell whether `other` is a separate question, whose answers grouping it under `shown` would hide."""
     return (
         other.kind == "question"
         and other.item_id != shown.item_id
@@ -170,7 +172,7 @@ def _are_separate_questions(shown: Record, other: Record) -> bool:
 
 
 def _compare_team_pages(shown: Record, other: Record) -> Likeness | None:
-    """Compare two pages of teams."""
+    """Compare two team pages, which are variants only if they are the same text or the same item."""
     shown_item, other_item = shown.body, other.body
     if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
         return None
@@ -184,7 +186,7 @@ def _compare_team_pages(shown: Record, other: Record) -> Likeness | None:
 
 
 def _sketches_to_compare(ranked: Sequence[Ranked]) -> list[bytes]:
-    """List the sketches, without those of teams' pages that no other match comes near in size."""
+    """List each match's sketch, but empty bytes for a team page unlike all non-team matches in size."""
     sketches = [_trusted_sketch(match.record) for match in ranked]
     sizes = {
         len(sketch).bit_length()
@@ -196,7 +198,7 @@ def _sketches_to_compare(ranked: Sequence[Ranked]) -> list[bytes]:
 
 
 def _trusted_sketch(record: Record) -> bytes:
-    """Return the sketch that counts; no bytes if none does."""
+    """Return a record's `counted_sketch`, or empty bytes if it has none."""
     return (counted_sketch(record.body) if isinstance(record.body, Item) else None) or b""
 
 
@@ -217,11 +219,12 @@ def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
 
 
 def outdated(records: Collection[Record], near: Collection[AuthorId], held: Collection[Cid]) -> set[Cid]:
-    """Return the records that later ones among them supersede.
+    """Return the ids of the records that a later version in `records` supersedes.
 
-    The author can replace a version, and so can a near person on a page. Versions between two records are
-    unknown unless both are held. So an author's earlier version is also outdated if it is not held, or if the
-    later one is not held and has a full `replaces` list.
+    The author can replace a version, and on a page so can the people in `near`. `held` has the ids of locally
+    stored records. Versions between two records are unknown unless both are stored. So an author's earlier
+    version is also outdated if it is not stored, or if the later one is not stored and has a full `replaces`
+    list.
     """
     if len({record.item_id for record in records}) == len(records):
         return set()
@@ -263,7 +266,7 @@ def _may_supersede(earlier: Record, later: Record, near_authors: Collection[Auth
 
 
 def _are_related_by_cutting(first: Record, second: Record) -> bool:
-    """Tell whether one derives from the other, or both from a third."""
+    """Tell whether either record derives from the other, or both from a third."""
     origins = {_origin(first), _origin(second)} - {None}
     return (
         _origin(second) in _source_ids(first)
@@ -282,7 +285,7 @@ def _source_ids(record: Record) -> set[Cid]:
 
 
 class _SketchTable:
-    """The sketches of some matches as a table, to compare one with all others at once.
+    """A table of the matches' sketches, for comparing one sketch with all others at once.
 
     A row has the frequencies of a sketch's stems by slot. Its weight is their sum.
     """

@@ -11,9 +11,9 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.passage_index import PassageStarts
 
 _WINDOW_STEMS = 18
-"""About as many as a result shows behind its first mark."""
+"""Length of a window in stems, about as many as a result shows after its first mark."""
 _MAX_TERMS = 32
-"""The rarest terms of a pasted text decide. Each takes a row as long as the matches."""
+"""Only this many of a pasted text's rarest terms count. Each needs a row as long as the matches."""
 _HEADING_GAIN = 2.0
 """Added weight of a word that is a whole heading. The words of a longer one share it."""
 _TIE_BREAK = 1e-6
@@ -28,9 +28,9 @@ def best_window(
 ) -> tuple[int, int]:
     """Return the first and the last passage of the window with the greatest weight of distinct terms.
 
-    `stems` are the query's stems in the passages, at least one, and `positions` are theirs in the term
-    vector.
-    A window lies in one section. Ties go to a window that begins with two terms in a row, then to the first.
+    `stems` are the occurrences of query stems in the passages, at least one, and `positions` are their
+    positions in the term vector. A window lies in one section. Ties go to a window that begins with two terms
+    in a row, then to the first.
     """
     term_numbers = list(map(query.term_index_by_stem.__getitem__, stems))
     present_terms = sorted(set(term_numbers), key=weights.__getitem__)[-_MAX_TERMS:]
@@ -43,7 +43,7 @@ def best_window(
     if len(present_terms) == 1:
         best = passages.item(scores.argmax())
         return best, best
-    # Each heading moves the later places out of the reach of the earlier ones.
+    # Each heading adds a gap, so that no window spans two sections.
     spaced_positions = positions + passage_starts.headings.cumsum()[passages] * _WINDOW_STEMS
     window_ends = spaced_positions.searchsorted(spaced_positions + _WINDOW_STEMS)
     is_term = terms == np.array(present_terms)[:, None]

@@ -1,4 +1,4 @@
-"""The marks of sign-offs, and the requests that follow from them (SPEC, Sign-offs)."""
+"""Parsing of sign-off comments, and their grouping into requests to read (SPEC, Sign-offs)."""
 
 from __future__ import annotations
 
@@ -20,16 +20,19 @@ MARK_TEXTS = {
     READ: "I have read this.",
     APPROVED: "Approved.",
 }
-"""The words that begin a comment with each mark, for programs that know no sign-offs."""
+"""The text that begins a comment with each mark, for programs that do not know sign-offs."""
 MAX_ANSWERED_REQUESTS = 16
 MAX_SIGNER_NAME_BYTES = 512
-"""As long as the name in a profile."""
+"""Length limit of the signer's name, the same as for the name in a profile."""
 _DATE_BYTES = 10
 
 
 @value_class
 class SignOff:
-    """A comment with the fields of its mark. `request` and `asker` are its own, if it begins a request."""
+    """A parsed comment that requests reading, ends a request, confirms reading or approves a text.
+
+    If it starts a request, `request` and `asker` are its own id and author.
+    """
 
     record: Record
     mark: str
@@ -37,12 +40,15 @@ class SignOff:
     request: Cid
     asker: AuthorId
     people: tuple[AuthorId, ...]
+    """The members who are asked to read. Empty means all members."""
     due: str | None
     note: str
     reminds: tuple[AuthorId, ...] | None
-    """Empty for all who have not signed."""
+    """The members whom it reminds. Empty means all who have not signed, and None that it is no reminder."""
     answers: tuple[Cid, ...]
+    """The ids of the requests that this confirmation of reading answers."""
     signer: str
+    """The name by which the author signs."""
 
     @property
     def starts_request(self) -> bool:
@@ -55,7 +61,11 @@ class SignOff:
 
 @value_class
 class SignOffRequest:
-    """The records that count for a request. `sign_offs` begins with the first, and ends with the newest."""
+    """A request to read an item, with the valid records that belong to it.
+
+    `sign_offs` has the first request and then its repeats, the newest last. `ended_by` is the sign-off that
+    ended the request, if any.
+    """
 
     sign_offs: tuple[SignOff, ...]
     ended_by: SignOff | None
@@ -76,7 +86,7 @@ class SignOffRequest:
         return not self.newest.people or member in self.newest.people
 
     def last_reminder_time(self, member: AuthorId) -> int | None:
-        """Return the time of the last reminder for a member. Nobody reminds themselves."""
+        """Return the time of a member's last reminder, ignoring those that the member wrote."""
         by_others = (sign_off for sign_off in reversed(self.sign_offs) if sign_off.record.author != member)
         reminders = (sign_off for sign_off in by_others if sign_off.reminds is not None)
         return next(
@@ -85,7 +95,7 @@ class SignOffRequest:
 
 
 def parse_sign_off(record: Record) -> SignOff | None:
-    """Read a sign-off. None for any other record."""
+    """Parse a record as a sign-off, or return None if it is not one."""
     body = record.body
     if not isinstance(body, Comment) or body.mark not in MARK_TEXTS:
         return None
@@ -113,7 +123,7 @@ def parse_sign_off(record: Record) -> SignOff | None:
 
 
 def valid_date_or_none(text: str) -> str | None:
-    """Return a text if it is a day as YYYY-MM-DD."""
+    """Return `text` if it is a valid date in the form YYYY-MM-DD, else None."""
     try:
         return text if date.fromisoformat(text).isoformat() == text else None
     except ValueError:
@@ -121,13 +131,14 @@ def valid_date_or_none(text: str) -> str | None:
 
 
 def sign_off_sort_key(sign_off: SignOff) -> tuple[int, Cid]:
+    """Return the key that sorts sign-offs from oldest to newest."""
     return sign_off.record.time, sign_off.record.id
 
 
 def find_requests(
     sign_offs: Iterable[SignOff], has_admin_right: Callable[[Record], bool]
 ) -> list[SignOffRequest]:
-    """Find the requests on one item, newest first."""
+    """Group the sign-offs of one item into requests to read, newest first."""
     by_request: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
     askers: dict[Cid, AuthorId] = {}
     for sign_off in sorted(

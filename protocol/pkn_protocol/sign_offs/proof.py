@@ -26,9 +26,9 @@ from pkn_protocol.values import value_class
 FORMAT = "pkn signatures 1"
 PROOF_SUFFIX = ".jsonl"
 MAX_CONTENT_BYTES = 32 * 1024 * 1024
-"""The file is made and checked in memory."""
+"""Size limit of the signed content, since the file is made and checked in memory."""
 MAX_FILE_BYTES = 8 * MAX_CONTENT_BYTES
-"""JSON writes a control character as six bytes."""
+"""Size limit of the file. JSON may write a control character of the content as six bytes."""
 _SIGNATURE_DOMAIN = b"pkn signatures v1\n"
 _DIGEST_BYTES = 32
 _LINE_DESCRIPTIONS = {
@@ -41,7 +41,7 @@ _MAX_SHOWN_NAME_CHARS = 60
 
 
 class BadProof(ValueError):
-    """Failure of the check at a `line`, counted from 1."""
+    """An invalid file of signatures. `line` is the number of the faulty line, counted from 1."""
 
     def __init__(self, line: int, problem: str) -> None:
         super().__init__(f"line {line}: {problem}")
@@ -50,7 +50,7 @@ class BadProof(ValueError):
 
 @value_class
 class CheckedProof:
-    """The result of a check, with the content of each version."""
+    """A file of signatures that passed the check, with the content of each of its versions."""
 
     file: CheckedFile
     contents: tuple[bytes, ...]
@@ -62,7 +62,7 @@ def proof_lines(
     devices: Sequence[Record],
     names: Mapping[AuthorId, str],
 ) -> list[dict[str, str]]:
-    """List the lines before the seal."""
+    """List the fields of each line of a file of signatures, up to the seal that `seal_proof` adds."""
     return [
         {"format": FORMAT},
         *({"version": _to_base64(version.block), **_content_field(content)} for version, content in versions),
@@ -74,7 +74,7 @@ def proof_lines(
 def seal_proof(
     lines: Sequence[Mapping[str, object]], *, exporter: AuthorId, name: str, key: SigningKey, time: int
 ) -> bytes:
-    """Write the file, signed by the exporter's device."""
+    """Return the complete file: the lines, a seal with their digests, and the exporter's signature."""
     encoded_lines = [_encode_line(line) for line in lines]
     digests = b"".join(sha256(line).digest() for line in encoded_lines)
     keys = {"exporter": _to_base64(exporter), "by": _to_base64(key.public)}
@@ -137,6 +137,8 @@ def check_proof(data: bytes) -> CheckedProof:
 
 @value_class
 class _Seal:
+    """The line that says who exported the file, with which device and when."""
+
     exporter: bytes
     device_key: bytes
     name: str
@@ -180,7 +182,7 @@ def _check_seal(lines: Sequence[bytes]) -> _Seal:
 
 
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Refuse a key that stands twice. A person who reads the file could believe the unchecked value."""
+    """Build a JSON object, but refuse duplicate keys. A human reader could believe the unchecked value."""
     if len(fields := dict(pairs)) < len(pairs):
         raise ValueError
     return fields
@@ -241,7 +243,7 @@ def _check_version(number: int, version: Record, fields: Mapping[str, Any]) -> t
 
 @contextmanager
 def _errors_at_line(number: int, problem: str = "this is no valid signed record") -> Iterator[None]:
-    """Turn any malformed value into the failure of a line."""
+    """Turn errors from malformed values inside the block into a `BadProof` for this line."""
     try:
         yield
     except BadProof:

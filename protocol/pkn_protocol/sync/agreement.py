@@ -25,14 +25,18 @@ from pkn_protocol.sync.facts import (
 from pkn_protocol.sync.wants import PeerWant, Wanted, changed_by, common, want_changes, whole_want
 
 MAX_CACHED_INSTANTS = 2
-"""The local instant, and that of a peer whose clock is on the other side of the hour."""
+"""Instants whose row queries are cached: the local one, and a peer's whose clock is in another hour."""
 MAX_REFUSED_RECORDS = 4096
-"""Most held records that one peer may refuse. A peer should use floors, which cost one entry."""
+"""Limit of stored records that one peer may refuse. A peer should use floors, which cost one entry."""
 
 
 def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = None) -> Wanted:
-    """Oneself, the peer itself, from those within the horizon everybody within it, and from a member of an
-    open circle all its present and former members. From a partner, the leads that either has named."""
+    """Return the authors whose records this side wants from the peer `author`, each with its floor.
+
+    These are always the user and the peer. A peer within the horizon adds everyone within it. A member of an
+    open circle adds all its present and former members. A partner adds the leads that either side has named.
+    Blocked and paused authors are left out.
+    """
     partners = horizon.partners
     authors = {horizon.me, author, *partners.lead_lists.get(author, ()), *partners.friends_named_to(author)}
     if author in horizon.distances:
@@ -52,7 +56,11 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
 
 
 class Agreement:
-    """One connection's wants, proofs and refusals, which define the rows to compare."""
+    """The state that decides which records the two sides of one connection exchange.
+
+    It has each side's want (the authors it subscribes to), the proofs of circle keys, and the refused
+    records. Together they define the rows to compare.
+    """
 
     def __init__(self, meeting: ConnectionInfo) -> None:
         self._connection = meeting
@@ -63,7 +71,7 @@ class Agreement:
         self._knows_others = self._peer_knows_others = False
         self.proven_scopes: frozenset[bytes] = frozenset()
         self.bare_scopes: frozenset[bytes] = frozenset()
-        """The proven keys that the peer holds without knowing who is in their epochs."""
+        """The scopes whose keys the peer has proven to have, without knowing who is in their epochs."""
         self.ended_scopes: frozenset[bytes] = frozenset()
         self._sent_proofs: tuple[bytes, ...] = ()
         self._peer_proofs: frozenset[bytes] = frozenset()
@@ -82,6 +90,7 @@ class Agreement:
 
     @property
     def peer_may_want_others(self) -> bool:
+        """Whether the peer may want or know authors whom this side does not want."""
         return (
             not self.ready
             or self._peer_knows_others
@@ -89,7 +98,7 @@ class Agreement:
         )
 
     def tell(self, wanted: Wanted, *, knows_others: bool = False) -> list[Want]:
-        """Return the messages that update the peer on this side's want."""
+        """Set this side's wanted authors, and return the messages that tell the peer of any change."""
         if self.want_number and wanted == self.wanted and knows_others == self._knows_others:
             return []
         previous, self.wanted, self._knows_others = self.wanted, wanted, knows_others
@@ -103,7 +112,7 @@ class Agreement:
         return self._with_knows_others(whole_want(self.want_number, wanted, self._pair_key))
 
     def tell_again(self) -> list[Want]:
-        """Return the whole want again, for a peer that seems to have missed it."""
+        """Return messages with the complete want, for a peer that seems to have missed it."""
         self.want_number += 1
         self._queries.clear()
         return self._with_knows_others(whole_want(self.want_number, self.wanted, self._pair_key))
@@ -112,7 +121,7 @@ class Agreement:
         return [replace(message, knows_others=self._knows_others) for message in messages]
 
     def hear(self, message: Want) -> bool:
-        """Apply a want message, and tell whether the want is complete. Raises ChannelError."""
+        """Apply the peer's want message, and tell whether its want is complete. Raises ChannelError."""
         self.peer_want, self._peer_knows_others = changed_by(self.peer_want, message), message.knows_others
         self._queries.clear()
         return not self.peer_want.partial
@@ -148,7 +157,7 @@ class Agreement:
         return len(self._sent_proofs)
 
     def shown(self, proofs: CirclesShown) -> None:
-        """Keep the peer's proofs, since an epoch's key may arrive later."""
+        """Remember the peer's proofs for `verify`, since an epoch's key may arrive later."""
         self._peer_proofs = frozenset(proofs.proofs)
 
     def verify(self, circles: Circles) -> bool:
@@ -193,9 +202,9 @@ class Agreement:
         )
 
     def refuse(self, places: Mapping[Cid, RowName]) -> None:
-        """Exclude held records that either side refused from comparisons.
+        """Exclude stored records that either side refused from comparisons.
 
-        Raises ChannelError above MAX_REFUSED_RECORDS.
+        `places` maps each record's id to its row. Raises ChannelError above `MAX_REFUSED_RECORDS`.
         """
         for cid, row in places.items():
             refused = self._refused.setdefault(row, set())
@@ -213,10 +222,10 @@ class Agreement:
         self._refused_locally.update(ids[:room])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
-        """Note records stored from any connection, and tell whether this side had refused some.
+        """Handle records stored from any connection, and tell whether this side had refused any.
 
-        The peer omits those from its sums until the connection ends, so this side must too. Raises
-        ChannelError above MAX_REFUSED_RECORDS.
+        The peer omits refused records from its sums until the connection ends, so this side must too. Raises
+        ChannelError above `MAX_REFUSED_RECORDS`.
         """
         if not self._refused_locally:
             return False
@@ -229,7 +238,7 @@ class Agreement:
         return bool(rows)
 
     def query(self, at: int) -> RowsQuery:
-        """Return the rows to compare at an instant, as the same object until they change."""
+        """Return the query for the rows to compare at an instant. It is cached until the rows change."""
         if at not in self._queries:
             scopes: dict[AuthorId, tuple[bytes, ...]] = {}
             for tag, owner in self._owners_by_scope.items():
@@ -261,7 +270,7 @@ class Agreement:
         )
 
     def wanted_there(self, records: Iterable[RecordFacts]) -> dict[bytes, list[RecordFacts]]:
-        """Group the records that the peer may have by author hash."""
+        """Return the records that the peer wants and may read, grouped by the hash of their author."""
         records_by_author: dict[bytes, list[RecordFacts]] = {}
         for record in records:
             if self.may_have(record):

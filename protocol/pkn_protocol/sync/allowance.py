@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class Allowance:
-    """A limit of `burst` events at once, refilled by one per `every` ms."""
+    """A rate limiter that allows `burst` events at once, and one more per `every` ms."""
 
     __slots__ = ("_interval_ms", "_refilled_at", "_window_ms")
 
@@ -22,4 +22,5 @@ class Allowance:
         return self._refilled_at - self._window_ms + self._interval_ms
 
     def take(self, now: int) -> None:
+        """Count one event against the limit."""
         self._refilled_at = max(self._refilled_at, now) + self._interval_ms

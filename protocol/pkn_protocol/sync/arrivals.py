@@ -19,12 +19,12 @@ MAX_BATCHES = 3
 MAX_ORPHANS = 64
 """Most records kept while their `device` record may still arrive."""
 MAX_ORPHAN_IDS = 4096
-"""Ids of further such records, which are fetched again when there is room."""
+"""Limit of further orphans of which only the id is kept. They are fetched again when there is room."""
 
 
 @value_class
 class _BlockGroup:
-    """Blocks in order of arrival. Later records may depend on an `ordered` part."""
+    """Record blocks that are queued or stored together. Later records may depend on an `ordered` group."""
 
     blocks: tuple[bytes, ...]
     arrival_mode: ArrivalMode
@@ -33,7 +33,7 @@ class _BlockGroup:
 
 
 class Arrivals:
-    """One connection's write queue.
+    """The queue of records that one connection has received and not yet written to the store.
 
     The next batch grows during a write, so a slow disk gets fewer transactions.
     """
@@ -79,6 +79,7 @@ class Arrivals:
         return tuple(blocks)
 
     def stored(self, number: int) -> None:
+        """Remove a batch whose write has ended, whether it succeeded or failed."""
         group = self._storing.pop(number, None)
         if group is not None:
             self.unstored_count -= len(group.blocks)
@@ -90,7 +91,10 @@ class Arrivals:
 
 
 class Orphans:
-    """One connection's records from unknown devices. Beyond MAX_ORPHANS only ids are kept."""
+    """Records from one connection that wait for the `device` record of the device that signed them.
+
+    Beyond `MAX_ORPHANS`, only their ids are kept.
+    """
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, None] = {}
@@ -100,6 +104,7 @@ class Orphans:
 
     @property
     def waits(self) -> bool:
+        """Whether any record is waiting for its device."""
         return bool(self._waiting)
 
     def add(self, blocks: Iterable[bytes]) -> bool:
@@ -113,9 +118,9 @@ class Orphans:
         return bool(new_blocks)
 
     def try_again(self) -> tuple[bytes, ...]:
-        """Take the blocks out for a retry after new standing records.
+        """Return the orphans' blocks for another attempt to store them, after new standing records.
 
-        The next comparison finds the strays.
+        Orphans of which only the id was kept are dropped, and the next comparison finds them.
         """
         blocks = (*self._waiting, *self._refused)
         self._waiting.clear()
@@ -123,7 +128,7 @@ class Orphans:
         return blocks
 
     def give_up(self) -> tuple[Cid, ...]:
-        """Take out the ids to refuse. The blocks stay for a late `device` record."""
+        """Stop waiting, and return the ids to refuse. The blocks are kept for a late `device` record."""
         ids = (*map(dag_cbor_cid, self._waiting), *self._overflow_ids)
         room = MAX_ORPHANS - len(self._refused)
         self._refused.update(dict.fromkeys(tuple(self._waiting)[:room]))

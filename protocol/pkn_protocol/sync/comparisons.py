@@ -36,6 +36,7 @@ PATIENCE_MS = 30_000
 MIN_INTERVAL_MS = 200
 """Least time between this side's comparisons. It doubles with each `stale` answer."""
 BURST = 10
+"""Comparisons that each side may start at once, before `ONE_IN_MS` limits their rate."""
 ONE_IN_MS = 2_000
 """Rate limit for each side's comparisons, since the peer triggers them and each may read all rows. Only the
 newest one over the limit waits."""
@@ -44,7 +45,7 @@ STALE_OFTEN = 2
 MAX_INSTANT_SKEW_MS = 2 * HOUR_MS
 """Releases up to 0.4 answer `stale` to an instant that is farther from their own."""
 MAX_QUEUED_MESSAGES = 256
-"""Most messages that wait for the store before reading from the peer pauses."""
+"""Limit of messages that wait for the store before reading from the peer pauses."""
 
 ComparisonMessage: TypeAlias = (
     m.Compare | m.Same | m.Stale | m.Rows | m.MoreIds | m.Lacks | m.MoreRows | m.Groups | m.Parts
@@ -68,7 +69,7 @@ class _ActiveComparison:
 
 @value_class
 class _RootJob:
-    """A read of rows for the kept root, or for the peer's `compare` if given."""
+    """A job that reads rows to compute the cached root, or a root for the peer's `compare` if given."""
 
     query: RowsQuery
     compare: m.Compare | None = None
@@ -77,11 +78,13 @@ class _RootJob:
 
 @value_class
 class _ComparisonJob:
+    """A store read or computation that a comparison in progress waits for."""
+
     comparison: _ActiveComparison
 
 
 class Comparisons:
-    """One connection's comparisons, at most one started by each side."""
+    """The scheduler of one connection's comparisons (set reconciliation), one at a time for each side."""
 
     def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
         self._connection = meeting
@@ -106,7 +109,7 @@ class Comparisons:
         self._stale_count = 0
         self._peer_behind_count = 0
         self.is_pending = True
-        """Whether a comparison with a reason has yet to end. The check of each minute has none."""
+        """Whether a comparison requested by `set_due` has yet to end. Periodic checks do not count."""
         self.want_was_lost = False
         """Whether the peer seems to have missed this side's want. The negotiation resends it."""
         self.results: list[Lacking | Ended] = []
@@ -125,11 +128,11 @@ class Comparisons:
         self._not_before = max(self._not_before, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
-        """Compare after `wait` ms. Unlike `set_due`, this holds back no comparison with another reason."""
+        """Schedule a check after `wait` ms. Unlike `set_due`, this delays no other comparison."""
         self._next_check = now + min(wait, COMPARE_EVERY_MS)
 
     def wants_changed(self) -> None:
-        """Discard the kept root, since other rows are compared now."""
+        """Discard the cached root, since other rows are compared now."""
         self._root_cache.forget()
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
@@ -264,6 +267,7 @@ class Comparisons:
             self._read_rows(_RootJob(self._agreement.query(compare.at), compare))
 
     def _is_stale(self, compare: m.Compare) -> bool:
+        """Tell whether a `compare` is based on outdated wants, and note if the peer keeps lagging."""
         self._peer_behind_count = (
             0 if compare.yours == self._agreement.want_number else self._peer_behind_count + 1
         )

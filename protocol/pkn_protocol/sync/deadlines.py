@@ -8,7 +8,7 @@ from pkn_protocol.sync.facts import ConnectionId
 
 
 class Deadlines:
-    """One time for each connection, in a heap. Entries that were replaced stay in it until they surface."""
+    """A heap with one deadline for each connection. Replaced entries stay in it until they reach the top."""
 
     def __init__(self) -> None:
         self._times: dict[ConnectionId, int] = {}

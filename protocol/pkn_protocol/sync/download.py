@@ -27,7 +27,7 @@ PASSED_OVER_MS = 1000
 """Delay before checking that other connections delivered the records left to them. It doubles while they have
 not."""
 MAX_BACKOFF_DOUBLINGS = 6
-"""Doublings that reach about a minute, when other claims expire."""
+"""Limit of the doublings of `PASSED_OVER_MS`. They reach about a minute, when other claims expire."""
 NOT_STORED_MS = 5000
 """Delay before retrying a failed write, as on a full disk. It doubles each time."""
 MAX_STORE_RETRY_MS = 60_000
@@ -36,7 +36,7 @@ _MAX_REASON_CHARS = 200
 
 
 class Download:
-    """One connection's incoming records.
+    """The fetching and storing of the records that one connection receives.
 
     A round starts after a comparison. It ends when each missing record is stored or left to another
     connection.
@@ -90,7 +90,7 @@ class Download:
         self._queue.end()
 
     def pushed(self, push: m.Push) -> AuthorId | None:
-        """Take a push, and return its author; None if the author is not wanted."""
+        """Queue a push's records for storing and return their author, or None if the author is unwanted."""
         # Check the author's hash first, so that unwanted records cost no decoding.
         author = self._agreement.author_of(push.author)
         if author is not None:
@@ -99,6 +99,7 @@ class Download:
         return author
 
     def replied(self, number: int, records: m.Records, now: int) -> None:
+        """Queue the records of a reply to a fetch for storing."""
         standing = self._queue.replied(number, len(records.blocks), now, more=records.more)
         if standing is not None:
             self.received_count += len(records.blocks)
@@ -130,6 +131,7 @@ class Download:
         return is_first
 
     def not_stored(self, number: int, now: int) -> None:
+        """Handle a batch that could not be written: drop all claims, and compare again after a backoff."""
         wait = self._store_retry_ms
         self._store_retry_ms = min(2 * wait, MAX_STORE_RETRY_MS)
         self._arrivals.stored(number)
@@ -140,7 +142,7 @@ class Download:
         self._comparisons.set_due(not_before=now + wait)
 
     def now_held(self, records: Sequence[RecordFacts]) -> None:
-        """Forget orphans that are on disk now, and try the others again after standing records."""
+        """Forget orphans that are stored now, and retry the rest if standing records arrived."""
         self._orphans.now_held(records)
         if any(record.standing for record in records):
             self._arrivals.put(self._orphans.try_again(), ArrivalMode.PUSHED, ordered=True)

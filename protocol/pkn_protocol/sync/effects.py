@@ -1,6 +1,7 @@
-"""Effects, which the owner of a `SyncNode` carries out in their order, and their answers.
+"""The effects that a `SyncNode` asks its caller to carry out, and the answers to them.
 
-The answer to an effect with a `number` goes to `SyncNode.answered`, at once or later, and in any order.
+The caller carries effects out in their order. The answer to an effect with a `number` goes to
+`SyncNode.answered`, at once or later, and in any order.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Send:
-    """A message to the peer.
+    """A message to send to the peer.
 
-    For a slow peer the owner may skip a `droppable` one, and then calls `SyncNode.dropped`.
+    For a slow peer the caller may skip a `droppable` message, and then calls `SyncNode.dropped`.
     """
 
     conn: ConnectionId
@@ -32,7 +33,10 @@ class Send:
 
 @value_class
 class Request:
-    """A request to the peer. Each reply is an answer, and `RequestFailed` replaces a missing last one."""
+    """A request for records to send to the peer.
+
+    Each reply is passed back as an answer. If the last reply never arrives, the answer is `RequestFailed`.
+    """
 
     conn: ConnectionId
     number: int
@@ -50,6 +54,8 @@ class Reply:
 
 @value_class
 class Close:
+    """An order to close the connection, with the code and reason for the peer."""
+
     conn: ConnectionId
     code: CloseCode
     reason: str
@@ -57,8 +63,11 @@ class Close:
 
 @value_class
 class StoreBatch:
-    """Records to verify and store; answered with `Stored` or `NotStored`. Batches of a connection that are in
-    progress at the same time do not depend on each other. `wanted` does not change while it is read."""
+    """A batch of records to verify and store; answered with `Stored` or `NotStored`.
+
+    Batches of a connection that are in progress at the same time do not depend on each other. `wanted` has
+    the wanted authors, and does not change while it is read.
+    """
 
     conn: ConnectionId
     number: int
@@ -92,7 +101,7 @@ class Compute:
     conn: ConnectionId
     number: int
     work: Callable[[], Effects | RootsRead]
-    """Raises ChannelError: the peer is at fault."""
+    """The computation. It raises ChannelError if the peer is at fault."""
 
     def run(self) -> Computed:
         """Do the work, and return a peer's fault as its result."""
@@ -104,10 +113,10 @@ class Compute:
 
 @value_class
 class ReadRecords:
-    """A read of records in the peer's scopes; answered with `RecordsRead`.
+    """A store read of records that the peer may see; answered with `RecordsRead`.
 
-    `devices` adds the authors' `device` records. `bare_scopes` are the scopes of which the peer has only the
-    key.
+    The records are given by full `ids`, or in `named` by author and short ids. `devices` adds the authors'
+    `device` records. `scopes` are the peer's scopes, and `bare_scopes` those of which it has only the key.
     """
 
     conn: ConnectionId
@@ -121,7 +130,7 @@ class ReadRecords:
 
 @value_class
 class Place:
-    """A lookup of the rows of records; answered with `Placed`."""
+    """A lookup of the row in which each record is compared; answered with `Placed`."""
 
     conn: ConnectionId
     number: int
@@ -148,7 +157,7 @@ class ReadGrants:
 
 @value_class
 class OpenGrants:
-    """Grants from the peer; answered with `GrantsOpened`.
+    """Grants (encrypted circle keys) from the peer to decrypt; answered with `GrantsOpened`.
 
     For a new key, call `SyncNode.circles_changed` first.
     """
@@ -160,7 +169,7 @@ class OpenGrants:
 
 @value_class
 class InStep:
-    """Both sides hold the same records, or this side has stored all that it missed."""
+    """A notice that both sides have the same records, or that this side has stored all that it missed."""
 
     conn: ConnectionId
 
@@ -193,6 +202,8 @@ class NotStored:
 
 @value_class
 class IdsRead:
+    """The answer to `ReadIds`: the record ids in each row."""
+
     ids: Mapping[Key, Sequence[Cid]]
 
 
@@ -213,14 +224,14 @@ class RecordsRead:
 
 @value_class
 class Placed:
-    """Rows of the held records that take part in sync."""
+    """The answer to `Place`: the row of each record that is stored and takes part in sync."""
 
     rows: Mapping[Cid, RowName]
 
 
 @value_class
 class LookedUp:
-    """An author's short ids that were `asked` for, and the `held` ones among them."""
+    """The answer to `LookUpShorts`: the short ids that were `asked` for, and in `held` the stored ones."""
 
     author: AuthorId
     asked: tuple[ShortId, ...]
@@ -229,14 +240,14 @@ class LookedUp:
 
 @value_class
 class GrantsRead:
-    """Blocks of grants; none if the peer is no member."""
+    """The answer to `ReadGrants`: the blocks of the grants, or none if the peer is not a member."""
 
     blocks: Sequence[bytes]
 
 
 @value_class
 class GrantsOpened:
-    """The keys in the grants are now known."""
+    """The answer to `OpenGrants`: the keys in the grants are now known."""
 
 
 Answer: TypeAlias = (
@@ -253,4 +264,4 @@ Answer: TypeAlias = (
     | GrantsRead
     | GrantsOpened
 )
-"""In the order of `WorkEffect`."""
+"""The answers to effects, listed in the order of `WorkEffect`."""

@@ -18,12 +18,12 @@ from pkn_protocol.trust.leads import Partners
 from pkn_protocol.values import dataclass, value_class
 
 ConnectionId: TypeAlias = int
-"""Chosen by the owner; never used twice."""
+"""The id of a connection. The caller of `SyncNode` chooses it, and never reuses it."""
 PUBLIC_SCOPE = b""
 
 
 class RowName(NamedTuple):
-    """A period of one author in one scope, named alike on all connections."""
+    """The name of a row: one author's records in one scope and period. It is the same on all connections."""
 
     scope: bytes
     author: AuthorId
@@ -64,7 +64,10 @@ class Horizon:
         return any(record.author in leads for leads in self.partners.lead_lists.values())
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
-        """Return authors who may have lost records, by leaving the horizon or a list, a block or a floor."""
+        """Return the authors whose records may have been deleted since the horizon `before`.
+
+        They left the horizon or a partner's list of leads, were blocked, or got a new floor.
+        """
         lists = self.partners.lead_lists
         unlisted = (
             leads.difference(lists.get(partner, ())) for partner, leads in before.partners.lead_lists.items()
@@ -79,11 +82,13 @@ class Horizon:
 
 @value_class
 class Circle:
-    """An epoch of a circle whose key is known here, and the circle's owner.
+    """One epoch of a circle whose key this device has, with the circle's owner.
 
-    `members`: all beside the owner, None if only the owner knows them. In an `open` circle every member
-    writes, so that members want each other's records, and those of `former` members. An `ended` epoch may
-    be from before a change of members. A `has_bare_key` key came from an own device, without that change.
+    `members` are all members but the owner, or None if only the owner knows them. In an `open` circle every
+    member writes, so members want each other's records, and those of `former` members.
+
+    An `ended` epoch may date from before a change of members. With `has_bare_key`, the key came from another
+    device of the user, without that change of members.
     """
 
     key: EpochKey
@@ -105,7 +110,11 @@ Circles: TypeAlias = Mapping[bytes, Circle]
 
 @value_class
 class ConnectionInfo:
-    """An authenticated connection. This side dialled if `outbound`. `transcript` covers both nonces."""
+    """The facts about an authenticated connection: the peer's identity and the handshake's results.
+
+    `outbound` is true if this side dialled. `transcript` covers both nonces. `device_block` is the peer's
+    `device` record.
+    """
 
     device: DeviceId
     author: AuthorId
@@ -147,7 +156,7 @@ class RowsQuery:
         return (PUBLIC_SCOPE, *self.scopes.get(author, ()), *self.open_scopes)
 
     def covers(self, scope: bytes, author: AuthorId) -> bool:
-        """Tell whether a scope is among `scopes_of`, which has hundreds in an old circle."""
+        """Tell whether a scope is in `scopes_of`, without listing an old circle's hundreds of scopes."""
         return scope in self._common_scopes or scope in self.scopes.get(author, ())
 
     @cached_property
@@ -170,13 +179,13 @@ class RowsRead:
 
 @value_class
 class Stored:
-    """The outcome of a batch.
+    """The outcome of verifying and storing a batch of records.
 
-    - `added`: new records that take part in sync, standing ones first.
-    - `known`: records already held.
-    - `retractions`: blocks that retract records of the batch.
-    - `unknown`: valid blocks from unknown devices.
-    - `fault`: the sender's violation. The good records are still stored.
+    `added` are the new records that take part in sync, standing ones first, and `known` were already stored.
+    `refused` has the ids of refused records by reason. `retractions` are blocks that retract records of the
+    batch, and `unknown` are valid blocks from unknown devices.
+
+    `fault` is the sender's violation, if any. The good records are still stored.
     """
 
     added: tuple[RecordFacts, ...] = ()

@@ -24,20 +24,28 @@ CLAIM_MS = 60_000
 expires so that a peer cannot withhold a record."""
 
 COME_MS = 60_000
+"""Time for which a received record is remembered, and not fetched again."""
 MAX_RECENT_RECORDS = 16_384
-"""Recently received records are not fetched, even if an earlier comparison found them missing."""
+"""Limit of the recently received records that are remembered.
+
+They are not fetched, even if an earlier comparison found them missing.
+"""
 
 ASKED_MS = 2_000
+"""Time for which a record that a graft (a request for an announced record) asked for is not fetched.
+
+The time starts at the first request and does not restart within `CLAIM_MS`. Otherwise repeated empty
+announcements could block a record for ever.
+"""
 MAX_GRAFTED_RECORDS = 4096
-"""Records requested by a graft are not fetched for ASKED_MS. The time starts at the first request and does
-not restart within `CLAIM_MS`. Otherwise repeated empty announcements could block a record for ever."""
+"""Limit of the records that are remembered as requested by a graft."""
 
 Name: TypeAlias = tuple[AuthorId, bytes]
-"""A record by its author and short id, or whole id."""
+"""The name of a record: its author, and its short or full id."""
 
 
 class Claims:
-    """Records in transit to this node, over all connections."""
+    """Register of the records that any connection is fetching, so that no other fetches them too."""
 
     def __init__(self) -> None:
         # In order of expiry.
@@ -50,7 +58,7 @@ class Claims:
         return self._claim_expiry.get(name, 0) > now
 
     def came(self, records: Iterable[tuple[AuthorId, Cid]], now: int) -> None:
-        """Note records that were stored from any connection."""
+        """Remember records that were just stored from any connection, so that they are not fetched."""
         for author, cid in records:
             self._recently_received[(author, short_id(cid))] = now + COME_MS
         while self._recently_received:
@@ -73,7 +81,7 @@ class Claims:
                 self._grafted_at.setdefault((author, short), now)
 
     def is_asked(self, name: Name, now: int) -> bool:
-        """Tell whether a graft is about to bring a record."""
+        """Tell whether a record was just requested from a neighbour that announced it."""
         return (
             bool(self._grafted_at)
             and self._grafted_at.get(_to_short_name(name), now - ASKED_MS) + ASKED_MS > now
@@ -116,6 +124,8 @@ def _to_short_name(name: Name) -> Name:
 
 @dataclass(slots=True)
 class _MissingRow:
+    """The ids of the missing records in one row, with the index of the next one to request."""
+
     author: AuthorId
     author_hash: bytes
     standing: bool
@@ -125,6 +135,8 @@ class _MissingRow:
 
 @dataclass(slots=True)
 class _OpenRequest:
+    """A fetch request whose last reply has not arrived."""
+
     names: list[Name]
     standing: bool
     received_count: int
@@ -181,7 +193,7 @@ class FetchQueue:
         author_of: Callable[[bytes], AuthorId | None],
         distances: Mapping[AuthorId, int],
     ) -> None:
-        """Replace the queue with a comparison's result.
+        """Replace the queue with the missing records that a comparison found.
 
         Standing records come first, then the nearest authors, newest records first.
         """
@@ -199,7 +211,7 @@ class FetchQueue:
         self._queued_count = sum(len(missing_row.ids) for missing_row in self._queue)
 
     def drop_unwanted(self, wanted_authors: Collection[AuthorId]) -> None:
-        """Take other authors out of the queue. Thousands of refused records would end the connection."""
+        """Remove unwanted authors from the queue. Thousands of refused records would end the connection."""
         self._queue = deque(
             missing_row for missing_row in self._queue if missing_row.author in wanted_authors
         )
@@ -230,7 +242,10 @@ class FetchQueue:
         )
 
     def replied(self, number: int, blocks: int, now: int, *, more: bool) -> bool | None:
-        """Count a reply's blocks, and tell whether they are standing. Return None for an unknown request."""
+        """Count a reply's blocks, and tell whether the request was for standing records.
+
+        Return None for an unknown request.
+        """
         request = self._open_requests.get(number)
         if request is None:
             return None

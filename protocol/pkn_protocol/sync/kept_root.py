@@ -1,8 +1,8 @@
-"""A connection's root, updated without reading the store (SPEC, Sync).
+"""Cache of a connection's root, the hash over all rows that it compares (SPEC, Sync).
 
-Most authors are even. Their rows are compared as stored, so a change is one subtraction and one addition. Odd
-authors have a floor, or expired, future or refused records. Each has a separate root, which is read again
-when one of its rows changes.
+The cache is updated without reading the store. Most authors are "even": their rows are compared as stored, so
+a change is one subtraction and one addition. "Odd" authors have a floor, or expired, future or refused
+records. Each of them has a separate root, which is read again when one of its rows changes.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ MAX_BUFFERED_CHANGES = 10_000
 
 
 class KeptRoot:
-    """A cached root, empty until the first `read`. Changes must arrive in version order."""
+    """The cached root hash of a connection, empty until the first `read`.
+
+    Changes must arrive in version order.
+    """
 
     def __init__(self) -> None:
         self._total_root: ConnectionRoot | None = None
@@ -34,7 +37,10 @@ class KeptRoot:
         self._buffered_count = 0
 
     def at(self, instant: int) -> ConnectionRoot | None:
-        """Return the root at an instant, or None if it needs a read. Take its digest at once."""
+        """Return the root at an instant, or None if the store must be read first.
+
+        Later changes modify the returned root, so take its digest at once.
+        """
         if self._total_root is None or self._total_root.at != instant or self._stale_authors:
             return None
         return self._total_root
@@ -45,7 +51,7 @@ class KeptRoot:
         self._pending_query, self._buffered_changes, self._buffered_count = None, [], 0
 
     def ask(self, everything: RowsQuery) -> RowsQuery:
-        """Return the part of `everything` that must be read to know the root."""
+        """Begin a read, and return the part of the query `everything` that is needed to know the root."""
         query = everything
         if self._total_root is not None and self._total_root.at == everything.at:
             stale_authors = {
@@ -143,7 +149,10 @@ class RootsRead:
 
 
 def roots_read(query: RowsQuery, answer: RowsRead, *, whole: bool) -> RootsRead:
-    """Compute roots, in up to 0.1 s for 10,000 authors. `whole` means that all rows were read."""
+    """Compute the roots from the rows that were read, in up to 0.1 s for 10,000 authors.
+
+    `whole` means that all rows were read.
+    """
     if whole:
         odd_authors = {author for author, floor in query.authors.items() if floor is not None} | answer.uneven
         odd_authors |= {name.author for name in query.refused}

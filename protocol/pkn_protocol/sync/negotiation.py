@@ -17,18 +17,21 @@ from pkn_protocol.sync.wants import Wanted
 from pkn_protocol.values import dataclass
 
 TELL_AGAIN_MS = 10_000
-"""Least time between retransmissions of the whole want."""
+"""Minimum time between retransmissions of the complete want."""
 PROVE_EVERY_MS = 300_000
 """Proofs are resent this often, since a lost one would silently exclude a circle from sync."""
 PROOFS_AN_INTERVAL = 8
-"""More proofs are resent less often, so that the epochs of an old circle add no idle traffic."""
+"""The interval between resends grows by `PROVE_EVERY_MS` for this many proofs.
+
+So the many epochs of an old circle add no idle traffic.
+"""
 WANT_PATIENCE_MS = 30_000
 """Timeout for the peer's first want, which every comparison needs."""
 
 
 @dataclass(slots=True)
 class Shared:
-    """People, circles and claims, which all connections of a node have in common."""
+    """The state that all connections of a node share: trust horizon, circles and fetch claims."""
 
     horizon: Horizon
     circles: Circles
@@ -47,7 +50,7 @@ class Shared:
         return self._near[1]
 
     def knows_other_people(self, author: AuthorId, wanted: Wanted) -> bool:
-        """Tell whether a want leaves out friends or colleagues of the user. A stranger is not told."""
+        """Tell whether `wanted` omits friends or colleagues of the user. Always False for a stranger."""
         horizon, teams = self.horizon, [circle for circle in self.circles.values() if circle.open]
         people = {team.owner for team in teams}.union(*{team.members or frozenset() for team in teams})
         if author not in horizon.distances:
@@ -58,7 +61,10 @@ class Shared:
 
 
 class Negotiation:
-    """One connection's negotiation. Each change of the agreement triggers a comparison."""
+    """The exchange of wanted authors and circle proofs on one connection.
+
+    Each change of the agreement triggers a comparison.
+    """
 
     def __init__(
         self,
@@ -85,6 +91,7 @@ class Negotiation:
         self._send_wants()
 
     def heard_want(self, want: Want, now: int) -> None:
+        """Handle the peer's want message, and schedule a comparison if it changes an earlier want."""
         self._want_deadline = now + WANT_PATIENCE_MS
         if self._agreement.hear(want):
             self._comparisons.wants_changed()
@@ -92,7 +99,7 @@ class Negotiation:
                 self._comparisons.set_due()
 
     def heard_circles(self, proofs: CirclesShown) -> bool:
-        """Take the peer's proofs, and tell whether they prove a new circle."""
+        """Handle the peer's proofs, and tell whether its proven circles changed."""
         self._agreement.shown(proofs)
         return self._verify_proofs()
 

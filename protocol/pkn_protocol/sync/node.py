@@ -39,7 +39,7 @@ from pkn_protocol.sync.spreading import (
 
 
 class SyncNode:
-    """The sync state of a node. `spreading` chooses who is offered new records."""
+    """The sync state machine for all connections of a node. `spreading` is its broadcast algorithm."""
 
     def __init__(self, horizon: Horizon, circles: Circles, *, spreading: Spreading) -> None:
         self._shared = Shared(horizon, circles)
@@ -70,7 +70,7 @@ class SyncNode:
         return self._collect_effects(now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> list[Effect]:
-        """Take a message that is neither a request nor a reply."""
+        """Handle a peer's message that is neither a request nor a reply."""
 
         def act(session: Session) -> None:
             if isinstance(message, self._spreading.messages):
@@ -82,11 +82,11 @@ class SyncNode:
         return self._run_on_connection(conn, now, act)
 
     def requested(self, conn: ConnectionId, number: int, fetch: m.Fetch, now: int) -> list[Effect]:
-        """Take the peer's request for records, under a number that the owner chose."""
+        """Handle the peer's request for records. The caller chooses `number`, which the replies carry."""
         return self._run_on_connection(conn, now, lambda session: session.requested(number, fetch))
 
     def answered(self, conn: ConnectionId, number: int, answer: Answer, now: int) -> list[Effect]:
-        """Take the answer to the effect with that number."""
+        """Handle the answer to the effect with this number."""
         match answer:
             case Stored():
                 # New records count even if the connection that brought them is gone.
@@ -114,33 +114,36 @@ class SyncNode:
             session.rows_changed(changes, version)
 
     def horizon_changed(self, horizon: Horizon, now: int) -> list[Effect]:
-        """Take new trust, vouches, leads, blocks or floors."""
+        """Handle a change of trust, vouches, leads, blocks or floors."""
         self._shared.claims.forget(horizon.less_kept_than(self._shared.horizon))
-        # Records below a floor that is gone were fetched in vain.
+        # Records below a floor that is now removed were fetched but not kept.
         self._shared.claims.forget(self._shared.horizon.floors.keys() - horizon.floors.keys())
         self._shared.horizon = horizon
         return self._run_on_all_sessions(now, lambda session: session.horizon_changed(now))
 
     def circles_changed(self, circles: Circles, now: int) -> list[Effect]:
-        """Take the circles whose keys are known now."""
+        """Replace the set of circles whose keys are known."""
         self._shared.circles = circles
         return self._run_on_all_sessions(now, lambda session: session.circles_changed(now))
 
     def grants_due(self, now: int) -> list[Effect]:
-        """Give grants to members, since a person is newly trusted or new grants were written."""
+        """Send members their grants, after a person became trusted or new grants were written."""
         return self._run_on_all_sessions(now, lambda session: session.grants_due())
 
     def device_removed(self, authors: Collection[AuthorId], now: int) -> list[Effect]:
-        """Compare with all peers, since refused records and those that a thief retracted may be valid now."""
+        """Compare with all peers after a device of these authors was removed.
+
+        Refused records, and records that a thief of the device retracted, may be valid now.
+        """
         self._shared.claims.forget(authors)
         return self._run_on_all_sessions(now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def dropped(self, conn: ConnectionId, now: int) -> list[Effect]:
-        """Compare soon, since a droppable message was left out."""
+        """Schedule a comparison, since the caller skipped a droppable message."""
         return self._run_on_connection(conn, now, lambda session: session.compare(now, wait=PASSED_OVER_MS))
 
     def timer(self, now: int) -> list[Effect]:
-        """Handle the deadlines behind the last `WakeAt`."""
+        """Handle the deadlines that are due. Call it at the time of the last `WakeAt`."""
         self._wake_at = None
         for conn in self._deadlines.take_due(now):
             if (session := self._mark_for_polling(conn)) is not None:
@@ -288,7 +291,7 @@ class _Neighbours:
         session = _get_open_session(self._sessions, conn)
         if session is None or not session.may_have(record):
             return False
-        # Whoever else wants a lead must not learn that a partner has named them.
+        # Another peer that wants a lead's records must not learn that a partner has named that lead.
         return session.brings(record.author) or not self._shared.horizon.is_lead_record(record)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:

@@ -1,4 +1,4 @@
-"""The ordered effects of one connection."""
+"""The queue of effects that one connection produces."""
 
 from __future__ import annotations
 
@@ -37,6 +37,6 @@ class Outbox:
             self.put(Close(self.conn, code, reason))
 
     def take(self) -> list[Effect]:
-        """Take all effects out."""
+        """Remove and return all queued effects."""
         effects, self._effects = self._effects, []
         return effects

@@ -64,9 +64,9 @@ class Session:
         self.meeting = meeting
         self.outbox = Outbox(conn)
         self.has_joined = False
-        """Whether the node has seen that both sides sent their wants."""
+        """Whether the node has added the connection to the broadcast, after both sides sent their wants."""
         self.new_pushes: list[tuple[AuthorId, m.Push]] = []
-        """New pushes, for the node to take."""
+        """Received pushes that the node has yet to pass to the broadcast."""
         self._shared = shared
         self._agreement = Agreement(meeting)
         self._comparisons = Comparisons(meeting, self._agreement, self.outbox)
@@ -129,7 +129,7 @@ class Session:
         self.outbox.close(error.code, error.reason)
 
     def receive(self, message: m.Message, now: int) -> None:
-        """Take a message that is neither a request nor a reply."""
+        """Handle a peer's message that is neither a request nor a reply."""
         match message:
             case m.Want():
                 self._negotiation.heard_want(message, now)
@@ -159,7 +159,7 @@ class Session:
         self._upload.requested(number, fetch)
 
     def answered(self, number: int, answer: e.Answer, now: int) -> None:
-        """Take the answer to an effect."""
+        """Handle the answer to the effect with this number."""
         match answer:
             case e.RecordsRead():
                 self._upload.records_read(number, answer)
@@ -209,11 +209,11 @@ class Session:
         self._advance(now)
 
     def grants_due(self) -> None:
-        """Read the grants for the peer, since it is trusted now, or new ones were written."""
+        """Start sending the peer its grants, after it became trusted or new grants were written."""
         self.outbox.put(e.ReadGrants(self.conn, self.outbox.number()))
 
     def compare(self, now: int, *, wait: int = 0) -> None:
-        """Begin a comparison, since messages were left out."""
+        """Schedule a comparison after `wait` ms, since records may have been missed."""
         self._comparisons.set_due(not_before=now + wait)
         self._advance(now)
 

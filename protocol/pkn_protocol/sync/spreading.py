@@ -23,7 +23,7 @@ class ArrivalMode(Enum):
 
 @value_class
 class Eager:
-    """Push those of the records that the neighbour wants and may read."""
+    """An order to push records to a neighbour, as far as it wants and may read them."""
 
     conn: ConnectionId
     records: tuple[RecordFacts, ...]
@@ -32,7 +32,7 @@ class Eager:
 
 @value_class
 class Give:
-    """Read requested records, and push those that the neighbour may read."""
+    """An order to read requested records from the store, and push those that the neighbour may read."""
 
     conn: ConnectionId
     author: AuthorId
@@ -42,7 +42,7 @@ class Give:
 
 @value_class
 class LookUp:
-    """Look up short ids in the store; answered with `looked_up`."""
+    """An order to look up short ids in the store; answered with `Spreading.looked_up`."""
 
     conn: ConnectionId
     author: AuthorId
@@ -51,7 +51,7 @@ class LookUp:
 
 @value_class
 class Say:
-    """Send a broadcast message."""
+    """An order to send a message of the broadcast algorithm to a neighbour."""
 
     conn: ConnectionId
     message: Message
@@ -59,12 +59,13 @@ class Say:
 
 @value_class
 class CompareDue:
-    """Compare, since there is too much to announce."""
+    """An order to compare with a neighbour, since there are too many records to announce."""
 
     conn: ConnectionId
 
 
 Spread: TypeAlias = Eager | Give | LookUp | Say | CompareDue
+"""An effect that the broadcast algorithm asks the node to carry out."""
 
 
 class Neighbours(Protocol):

@@ -1,4 +1,4 @@
-"""Records for the peer: replies to its requests, and pushes."""
+"""Sending of records to the peer, as replies to its requests and as pushes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Upload:
         self._pending_pushes: dict[int, tuple[AuthorId, int]] = {}
 
     def requested(self, number: int, fetch: m.Fetch) -> None:
-        """Read the records that the peer asks for."""
+        """Start reading the records that the peer requests. `records_read` then sends them."""
         short_ids_by_author = []
         for part in fetch.shorts:
             author = self._agreement.author_of(part.author)
@@ -58,7 +58,7 @@ class Upload:
                 self.push_stored(author_records[0].author, shorts, hops)
 
     def records_read(self, number: int, read: RecordsRead) -> None:
-        """Send what was read, as a push or as replies."""
+        """Send the records that were read from the store, as a push or as replies to a request."""
         pending_push = self._pending_pushes.pop(number, None)
         if pending_push is not None:
             author, hops = pending_push

@@ -1,4 +1,6 @@
-"""Lists of wanted authors, which a peer recognises only if it knows them (SPEC, Sync).
+"""Wants: the lists of authors whose records a device asks its peers for (SPEC, Sync).
+
+A peer recognises a listed author only if it knows that author already.
 
 An author is sent as an 8-byte hash, keyed by the X25519 agreement of the two device keys. That key is the
 same on every connection, and neither side stores it.
@@ -26,7 +28,7 @@ Floor: TypeAlias = tuple[int, Cid]
 """The lowest (time, id) that is wanted of an author."""
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
 MAX_AUTHORS = 65_536
-"""Most authors in a peer's want, several times a horizon of 10,000."""
+"""Maximum number of authors in a peer's want, several times a horizon of 10,000."""
 _ENTRIES_PER_MESSAGE = 4096
 _HASH_PERSONALISATION = b"pkn want author1"
 _KEY_PERSONALISATION = b"pkn want key   1"
@@ -40,7 +42,7 @@ class PairKey:
 
     @classmethod
     def of(cls, mine: Ed25519Key, theirs: DeviceId) -> PairKey:
-        """Derive the key. Raises ValueError if theirs is invalid."""
+        """Derive the key that this device shares with another. Raises ValueError if `theirs` is invalid."""
         return cls(blake2b(mine.agree(theirs), digest_size=32, person=_KEY_PERSONALISATION).digest())
 
     def hash(self, author: AuthorId) -> bytes:
@@ -49,14 +51,17 @@ class PairKey:
 
 @value_class
 class PeerWant:
-    """The peer's want, as floors by author hash. Its version `number` is 0 until one arrives."""
+    """The authors whose records a peer wants, as a map from each author's hash to the floor.
+
+    The version `number` is 0 until a want arrives. `partial` means that more messages of this version follow.
+    """
 
     number: int = 0
     floors: Mapping[bytes, Floor | None] = field(default_factory=dict)
     partial: bool = False
 
     def covers(self, author: bytes, time: int, cid: Cid, *, standing: bool) -> bool:
-        """Tell whether a record is wanted. Standing records have no floor."""
+        """Tell whether the peer wants a record. Floors do not apply to a `standing` record."""
         if author not in self.floors:
             return False
         floor = self.floors[author]
@@ -64,7 +69,7 @@ class PeerWant:
 
 
 def changed_by(known: PeerWant, message: Want) -> PeerWant:
-    """Apply a message to the peer's want. Raises ChannelError for too many authors.
+    """Return a peer's want with a `Want` message applied. Raises ChannelError for too many authors.
 
     A change to an unknown version is ignored. Comparisons then go stale, and the peer resends its whole want.
     """
@@ -85,7 +90,7 @@ def changed_by(known: PeerWant, message: Want) -> PeerWant:
 
 
 def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
-    """Yield the messages of a whole want."""
+    """Yield the messages that list all wanted authors, as version `number` of the want."""
     entries = [WantEntry(key.hash(author), floor) for author, floor in wanted.items()]
     # Hash order reveals nothing about the authors.
     entries.sort(key=lambda entry: entry.author)
@@ -95,7 +100,7 @@ def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
 
 
 def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want | None:
-    """Return the change from version `base` as one message, or None if it does not fit."""
+    """Return one message with the changes since version `base` of a want, or None if they do not fit."""
     add = [
         WantEntry(key.hash(author), floor)
         for author, floor in after.items()

@@ -1,1 +1,1 @@
-"""Named circles with several admins: their changes, and the members that follow (SPEC, Several admins)."""
+"""Teams with several admins: their log of changes, and the resulting members (SPEC, Several admins)."""

@@ -28,20 +28,25 @@ from pkn_protocol.values import value_class
 
 KIND = "change"
 CHANGE_BYTES = 2048
-"""Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
+"""Maximum size of a change, with room for 16 parents and a device retraction.
+
+A `device` record that is sent with a change has the same limit.
+"""
 RETRACTION_BYTES = 768
-"""A device retraction without a list has less than half of it."""
+"""Maximum size of the device retraction in a change. One without a list needs less than half of it."""
 MAX_HINT_BYTES = 200
-"""A sentence that tells members where a mailbox is."""
+"""Maximum size of the sentence that tells members where a mailbox is."""
 ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
 """The field `role` holds one of the last two, since `admin` has its own."""
 
 
 @value_class
 class Add:
-    """A seat. Without the `past` it reads the rosters' epochs from the number `first` on, if that is given.
+    """Act that admits a person to the circle. Each such admission is called a seat.
 
-    A first change that `continues` the circle may be anybody's. Without `role`, the person keeps theirs.
+    With `past` the person reads the circle's history. Otherwise they read the rosters' epochs from the number
+    `first` on, if that is given. Anybody may write a first change that `continues` the circle. Without
+    `role`, the person keeps their role.
     """
 
     person: AuthorId
@@ -55,7 +60,10 @@ class Add:
 
 @value_class
 class Remove:
-    """The end of a person's seats. `quit` and `asked` say that they wanted it; `quit` leaves links open."""
+    """Act that removes a person from the circle by ending their seats.
+
+    `quit` and `asked` both say that the person wanted to leave. With `quit`, invitation links stay open.
+    """
 
     person: AuthorId
     quit: bool = False
@@ -64,14 +72,17 @@ class Remove:
 
 @value_class
 class Key:
-    """A new epoch, named by the `secret_hash` of its secret."""
+    """Act that begins a new key epoch. `hash` is the `secret_hash` of the epoch's secret."""
 
     hash: bytes
 
 
 @value_class
 class Link:
-    """The public key of a link, which admits `until` a time in ms since 1970. 0 ends the link."""
+    """Act that opens an invitation link, identified by its public `key`.
+
+    The link admits people `until` a time in ms since 1970. The time 0 ends the link.
+    """
 
     key: bytes
     until: int
@@ -79,7 +90,10 @@ class Link:
 
 @value_class
 class ReaderLink:
-    """A link that admits readers. It is an act of its own, since older admins would admit writers."""
+    """Act that opens an invitation link which admits readers.
+
+    It is separate from `Link`, since admins with older releases would admit the guests as writers.
+    """
 
     key: bytes
     until: int
@@ -87,30 +101,33 @@ class ReaderLink:
 
 @value_class
 class Follows:
-    """Makes the circle a section of the circle with the audience `team`."""
+    """Act that makes the circle a section of another circle, whose audience is `team`."""
 
     team: str
 
 
 @value_class
 class SetMailbox:
-    """Gives the circle a mailbox. `hint` tells members where it is; an empty one ends it."""
+    """Act that gives the circle a mailbox. `hint` tells members where it is, or ends it if empty."""
 
     hint: str
     moves: bool = False
-    """The members must leave its former place. Release 0.5 reads that as an end."""
+    """Whether members must leave the mailbox's former place. Release 0.5 reads a move as an end."""
 
 
 @value_class
 class Lost:
-    """A removed device. If `final`, its person says that the device's unknown changes are void."""
+    """Act that announces the removal of a device, with the device's `retraction` as proof.
+
+    With `final`, the device's person declares void all of its changes that this change does not know.
+    """
 
     retraction: Record
     final: bool = False
 
     @property
     def device(self) -> tuple[AuthorId, DeviceId]:
-        """Raises BadField if the record removes no device."""
+        """Return the removed device's person and id. Raises BadField if the record removes no device."""
         record = self.retraction
         if not isinstance(record.body, DeviceRetraction) or record.audience or not record.understood:
             raise BadField("retraction: a public retraction of a device is expected")
@@ -119,7 +136,7 @@ class Lost:
 
 @value_class
 class OldEpoch:
-    """An epoch from before the first change."""
+    """Act that lists a key epoch from before the circle's first change."""
 
     tag: bytes
     number: int
@@ -127,7 +144,7 @@ class OldEpoch:
 
 @value_class
 class Former:
-    """A former member from before the first change."""
+    """Act that lists a former member from before the circle's first change."""
 
     person: AuthorId
     name: str = ""
@@ -137,7 +154,7 @@ class Former:
 
 @value_class
 class Merge:
-    """A change that only joins its parents. Acts of later programs are read as this."""
+    """Act that only joins its change's parents. Unknown acts of later releases are read as a merge."""
 
 
 Act: TypeAlias = (
@@ -147,7 +164,11 @@ Act: TypeAlias = (
 
 @value_class
 class Change:
-    """A change of the circle with this audience. `seat` entitles its author; a first change has none."""
+    """One signed entry in a circle's log: an act, its author and device (`by`), and its parents.
+
+    `circle` is the circle's audience. `seat` is the id of the `Add` change that entitles the author. A
+    circle's first change has no seat.
+    """
 
     id: Cid
     circle: str
@@ -164,6 +185,7 @@ class Change:
 
 
 def secret_hash(secret: bytes) -> bytes:
+    """Hash an epoch's secret for the `Key` act that announces the epoch."""
     return blake2b(secret, digest_size=KEY_BYTES, person=b"pkn team secret1").digest()
 
 
@@ -222,7 +244,9 @@ def read_change(record: Record) -> Change:
 
 
 def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict[Change, bytes]:
-    """Verify the changes that are not held. Return each with its `device` record, which stands before it.
+    """Verify the changes among `blocks`, except for those whose ids are in `held`.
+
+    Return a map from each change to its signer's `device` record, which must precede it in `blocks`.
 
     Raises:
         RecordError, BadEncoding: a block is neither, or is not valid.
@@ -283,6 +307,7 @@ def _read_act(fields: Fields) -> Act:
 
 
 def _read_newer_act(name: str, fields: Fields) -> Act:
+    """Read an act that release 0.3 does not know. Raises BadField if it is malformed."""
     if name == "reader_link":
         return ReaderLink(fields.bytes("key", KEY_BYTES), fields.integer("until", 0, TIME_MOST))
     if name == "mailbox":

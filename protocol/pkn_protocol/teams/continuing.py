@@ -1,4 +1,4 @@
-"""Rules for a new beginning of a circle whose admins have gone (SPEC, Several admins, Continuing)."""
+"""Rules for continuing a circle whose admins have gone (SPEC, Several admins, Continuing)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 
 
 def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str]) -> Iterator[Act]:
-    """Say in changes what a circle was, without its admins. No member reads more than before."""
+    """Yield the acts that copy an old circle's epochs, settings and members into its continuation.
+
+    The old admins become former members. No member can read more than before.
+    """
     tags = old.epoch_tags_in_order()
     yield from (OldEpoch(tag, number) for number, tag in enumerate(tags))
     yield from (
@@ -30,7 +33,10 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
 
 
 def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:
-    """Tell whether a person is asked to follow. A removed member lures nobody out of a sound circle."""
+    """Tell whether a person may be asked to join the continuation `new` of the stored circle `held`.
+
+    A removed member must not lure anybody out of a circle that still has an admin.
+    """
     if person not in new.people or (held is not None and held.root == new.root):
         return False
     if held is None or new.owner in held.people:

@@ -1,7 +1,7 @@
-"""Removals by admins who were removed themselves (SPEC, Several admins, Late removals).
+"""Rules for removals by admins who were removed themselves (SPEC, Several admins, Late removals).
 
-The changes cannot show which of two removals was first. So a machine goes by the order of arrival, and takes
-a late removal of an admin only from a witness, never from its author.
+The changes cannot show which of two removals was first, so a machine goes by their order of arrival. It
+accepts a late removal of an admin only from a witness, who is a recent member, and never from its author.
 """
 
 from __future__ import annotations
@@ -14,12 +14,15 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import value_class
 
 WITNESS_PERIOD_MS = 30 * 24 * 3_600_000
-"""Time for which a person who is out is a witness. It outlasts a holiday of the members who must hear."""
+"""How long a removed person still counts as a witness. It outlasts the other members' holidays."""
 
 
 @value_class
 class Judgement:
-    """The log after a peer's answer. `refused` has the stale removals if they were grave."""
+    """The result of judging a peer's changes: the new `log`, and the `refused` removals.
+
+    Removals are refused if they are stale and would cost somebody the admin role.
+    """
 
     log: ChangeLog
     refused: tuple[Change, ...] = ()
@@ -28,11 +31,11 @@ class Judgement:
 def judge_changes(
     stored_log: ChangeLog, changes: Sequence[Change], sender: AuthorId, device: DeviceId, *, is_witness: bool
 ) -> Judgement:
-    """Decide what to take from an answer of another person (rules 7 to 9). See `is_witness`."""
+    """Decide which changes from another person's device to accept (rules 7 to 9). See `is_witness`."""
     if not any(isinstance(change.act, Remove) and change.id not in stored_log for change in changes):
         return Judgement(stored_log.received(changes, sender, device))
     if not stored_log.changes:
-        # A newcomer holds nothing to judge by, and would carry a demoted admin's removals to the members.
+        # A newcomer has no changes to judge by, and would carry a demoted admin's removals to the members.
         log = stored_log.received(changes, sender, device)
         if not (unsupported_ids := {removal.id for removal, _ in _unsupported_removals(log, sender)}):
             return Judgement(log)
@@ -56,7 +59,10 @@ def judge_changes(
 
 
 def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
-    """Tell whether this machine counted a person as a member lately. One answer has one time of arrival."""
+    """Tell whether this machine has recently counted a person as a member.
+
+    `arrivals` has the time at which each change arrived. All changes of one answer have the same time.
+    """
     return any(
         (end := log.first_end_cause(seat.id)) is None
         or (
@@ -69,7 +75,7 @@ def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], no
 
 
 def must_notify_members(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
-    """Tell whether a machine that is out goes on telling the members (rule 10)."""
+    """Tell whether a user who is out by a disputed removal must still notify the members (rule 10)."""
     return any(
         abs(now - arrivals.get(removal.id, 0)) <= WITNESS_PERIOD_MS
         for removal in disputed_removals_of(log, me)
@@ -95,7 +101,7 @@ def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
 
 
 def is_disputed(log: ChangeLog, removal: Change) -> bool:
-    """Tell whether a removal's author lost their seat without the remover knowing of it."""
+    """Tell whether a removal's author was removed too, by somebody who did not know of this removal."""
     act, seat = removal.act, removal.seat
     if not isinstance(act, Remove) or act.quit or act.asked or seat is None:
         return False
@@ -106,7 +112,7 @@ def is_disputed(log: ChangeLog, removal: Change) -> bool:
 
 
 def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
-    """List the disputed removals without which a person who is out would be a member."""
+    """List the disputed removals without which a former member would still be a member."""
     disputed: list[Change] = []
     for seat, _ in () if log.seats(person) else log.all_seats(person):
         causes = _removals_ending_seat(log, seat)
@@ -118,7 +124,7 @@ def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
 
 
 def disputed_people(log: ChangeLog) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Map the people whom only disputed removals put out to the authors of those."""
+    """Map each person who is out only through disputed removals to the authors of these removals."""
     if not any(is_disputed(log, removal) for removal, _ in log.acts(Remove)):
         return {}
     people = dict.fromkeys(add.person for _, add in log.acts(Add))
@@ -148,12 +154,12 @@ def find_unsettled_removals(log: ChangeLog) -> list[tuple[Change, Remove]]:
 
 
 def find_forgettable_removals(log: ChangeLog, me: AuthorId) -> list[tuple[Change, Remove]]:
-    """List the removals that a person may forget once members have refused them."""
+    """List the user's disputed removals, which may be forgotten once members have refused them."""
     return [(removal, act) for removal, act in _unsupported_removals(log, me) if removal.author == me]
 
 
 def without_changes(log: ChangeLog, change_ids: Collection[Cid]) -> ChangeLog:
-    """Leave out some changes, and all that know them."""
+    """Return a log without the given changes and their descendants."""
     return ChangeLog(log.circle, log.root).extended(
         change for change in log.changes if change.id not in change_ids
     )
@@ -181,7 +187,10 @@ def _removals_ending_seat(log: ChangeLog, seat: Change) -> list[Change]:
 
 
 def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId) -> set[Cid]:
-    """Find the seats under which a sender's changes are stale. Only the held changes make a seat dead."""
+    """Find the ended or void seats under which a sender's changes count as stale.
+
+    Only the changes of `stored_log` can end a seat or make it void here.
+    """
     finally_lost_devices = {loss.device for _, loss in stored_log.acts(Lost) if loss.final}
     dead_seats: set[Cid | None] = set()
     stale_seats: set[Cid] = set()
@@ -203,8 +212,9 @@ def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId)
 def _extend_if_admin_is_lost(
     stored_log: ChangeLog, merged_log: ChangeLog, removals: Iterable[Change]
 ) -> ChangeLog:
-    """Add removals with all that they know if somebody then ceases to be an admin; else return
-    `stored_log`.
+    """Add removals and their ancestors to the log, but only if somebody then ceases to be an admin.
+
+    Otherwise return `stored_log` itself. The specification calls such removals grave.
     """
     log = stored_log.extended(merged_log.between(stored_log.heads, [removal.id for removal in removals]))
     return log if log is not stored_log and _admins(stored_log) - _admins(log) else stored_log

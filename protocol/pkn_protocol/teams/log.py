@@ -1,7 +1,10 @@
-"""The changes of one circle, and the seats that they leave (SPEC, Several admins, Rules).
+"""The log of a circle's changes, and the memberships that follow from it (SPEC, Several admins, Rules).
 
-A dead seat stays dead. So each change only sets marks, and any order of arrival gives the same ones.
-A set of changes is an integer with one bit for each, by its place in the order of arrival.
+A seat is one admission of a person. A change "knows" all its ancestors. A seat that has ended or is void
+never counts again. So each change only sets marks, and any order of arrival gives the same marks.
+
+A set of changes is a bit mask, with one bit for each change by its position (`place`) in the order of
+arrival.
 """
 
 from __future__ import annotations
@@ -36,19 +39,19 @@ A = TypeVar("A", bound=Act)
 K = TypeVar("K")
 
 ORIGINAL = b""
-"""The root of the changes that the owner of a circle's audience began."""
+"""The `root` of the log that the circle's owner began, as opposed to a continuation."""
 MAX_PEOPLE = 500
-"""An admin adds nobody beyond them. Each epoch costs a proof on every connection."""
+"""Limit beyond which an admin adds nobody. Each epoch costs a proof on every connection."""
 MAX_CHANGES = 20_000
-"""Decades of a full circle. The sets of what each change knows then take 27 MB."""
+"""Enough for decades of a full circle. The masks of all changes' ancestors then take 27 MB."""
 MAX_PLAIN_PER_SENDER = 256
-"""Own changes that a plain member may bring, so that one alone cannot fill the log."""
+"""Limit on a sender's own changes as a non-admin, so that one member cannot fill the log."""
 MAX_PLAIN_CHANGES = 2_000
-"""Changes under plain seats, whoever brings them. The rest of the log is kept for admins."""
+"""Limit on all changes under non-admin ("plain") seats. The rest of the log is kept for admins."""
 MAX_LINK_GUESTS = 2 * MAX_PEOPLE
-"""Seats after which a link is suspended. Guests who come and go would make the admins fill the log."""
+"""New seats after which a link is suspended. Guests who come and go would make admins fill the log."""
 MAX_SUMMARY_IDS = 64
-"""Ids by which a peer says what it holds."""
+"""Maximum number of change ids with which a peer describes its log."""
 
 
 class NotEntitled(ValueError):
@@ -56,32 +59,37 @@ class NotEntitled(ValueError):
 
 
 class ChangeLog:
-    """An immutable set of valid changes, with all that they know. `changes` has parents first."""
+    """An immutable set of a circle's valid changes and all their ancestors. `changes` has parents first."""
 
     def __init__(self, circle: str, root: bytes = ORIGINAL) -> None:
         self.circle = circle
         self.root = root
-        """The id of the first change of a continuation."""
+        """The id of a continuation's first change, or `ORIGINAL`."""
         self.changes: list[Change] = []
         self.heads: set[Cid] = set()
         self.lost: set[tuple[AuthorId, DeviceId]] = set()
         self._places: dict[Cid, int] = {}
+        """The position of each change in `changes`, by its id."""
         self._knows: list[int] = []
+        """The mask of each change's ancestors, by its position."""
         self._acts: dict[type, int] = {}
         self._seats: dict[AuthorId, int] = {}
         self._removals: dict[AuthorId, int] = {}
         self._losses: dict[tuple[AuthorId, DeviceId], int] = {}
         self._voidable: dict[int | tuple[AuthorId, DeviceId], int] = {}
-        """The changes that can become void, by the place of their seat and by their device."""
+        """Masks of the changes that can become void, by the position of their seat and by their device."""
         self._ended: dict[int, int] = {}
+        """The position of each ended seat, mapped to that of the first removal that ended it."""
         self._void: dict[int, int] = {}
-        """Both have the place of the first removal or loss that caused the mark."""
+        """The position of each void change, mapped to that of the first removal or loss that voided it."""
         self._admin_seats = 0
         self._plain = 0
-        """The changes under seats that are not an admin's."""
+        """Mask of the changes under seats that are not an admin's."""
         self._final_losses = 0
         self._ending_keys = 0
+        """Mask of the changes that retire every key which does not know them."""
         self._ending_links = 0
+        """Mask of the changes that suspend every invitation link which does not know them."""
 
     def __contains__(self, change: object) -> bool:
         return change in self._places
@@ -90,7 +98,10 @@ class ChangeLog:
         return self.changes[self._places[change]]
 
     def extended(self, changes: Iterable[Change]) -> ChangeLog:
-        """Add verified changes in any order. Invalid ones, and those with a missing parent, are left out."""
+        """Return the log with verified changes added. They may be given in any order.
+
+        Invalid changes, and those with a missing parent, are left out.
+        """
         log = ChangeLog(self.circle)
         vars(log).update({name: copy(value) for name, value in vars(self).items()})
         ready = deque(changes)
@@ -104,7 +115,7 @@ class ChangeLog:
         return log if len(log.changes) > len(self.changes) else self
 
     def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
-        """Add the changes of a peer who is a member without them or with them (rule 7)."""
+        """Return the log with a peer's changes, if the peer is a member before or after them (rule 7)."""
         log = self.extended(changes)
         if log._exceeds_plain_limits(self, sender):
             by_admins = (change.id for place, change in enumerate(log.changes) if not log._plain >> place & 1)
@@ -120,7 +131,10 @@ class ChangeLog:
         return log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(doubtful) else self
 
     def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
-        """Add an own change that knows all others, after the merges that this takes. Raises NotEntitled."""
+        """Sign an act, and return the log with it as the newest change. Raises NotEntitled.
+
+        The new change knows all others. If there are too many heads for that, merges are signed first.
+        """
         seats = sorted(self.seats(author), key=lambda seat: not seat[1].admin)
         if self.changes and not seats:
             raise NotEntitled("the author is no member")
@@ -147,11 +161,11 @@ class ChangeLog:
                 return log
 
     def acts(self, kind: type[A]) -> list[tuple[Change, A]]:
-        """List the changes of one act, void ones too."""
+        """List the changes with one type of act, each paired with its act. Void ones are included."""
         return self._changes_in_mask(self._acts.get(kind, 0), kind)
 
     def admin_acts(self, kind: type[A]) -> list[tuple[Change, A]]:
-        """List those changes of one act that were made under an admin's seat, void ones too."""
+        """List those results of `acts` that were made under an admin's seat. Void ones are included."""
         return self._changes_in_mask(self._acts.get(kind, 0) & ~self._plain, kind)
 
     def all_seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
@@ -159,19 +173,19 @@ class ChangeLog:
         return self._changes_in_mask(self._seats.get(person, 0), Add)
 
     def seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
-        """List the seats that make a person a member (rule 4)."""
+        """List a person's live seats, the admissions that make them a member (rule 4)."""
         return [seat for seat in self.all_seats(person) if self.cause(seat[0].id) is None]
 
     def removals(self, person: AuthorId) -> list[tuple[Change, Remove]]:
         return self._changes_in_mask(self._removals.get(person, 0), Remove)
 
     def cause(self, seat: Cid) -> Cid | None:
-        """Return a change that ended a seat or made it void."""
+        """Return the id of a change that ended a seat or made it void, or None if the seat is live."""
         place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
         return None if place is None else self.changes[place].id
 
     def first_end_cause(self, seat: Cid) -> Cid | None:
-        """Return the change that arrived first among those that ended a seat or made it void."""
+        """Return the id of the first change to arrive that ended a seat or made it void, if any."""
         place = self._places[seat]
         causes = [marks[place] for marks in (self._ended, self._void) if place in marks]
         return self.changes[min(causes)].id if causes else None
@@ -180,7 +194,7 @@ class ChangeLog:
         return self._places[change] < self._places[other]
 
     def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
-        """Find the seats that go back to some changes, and those changes themselves."""
+        """Return the given ids, plus those of all seats granted under them, directly or indirectly."""
         change_ids = set(changes)
         for seat, _ in self.acts(Add):
             if seat.seat in change_ids:
@@ -188,20 +202,22 @@ class ChangeLog:
         return change_ids
 
     def is_void(self, change: Cid) -> bool:
+        """Tell whether a change has no effect, because its author or device was removed (rule 2)."""
         return self._places[change] in self._void
 
     def has_ended(self, seat: Cid) -> bool:
         return self._places[seat] in self._ended
 
     def knows(self, change: Cid, other: Cid) -> bool:
+        """Tell whether `other` is an ancestor of `change`."""
         return bool(self._knows[self._places[change]] >> self._places[other] & 1)
 
     def order(self, change: Cid) -> tuple[int, Cid]:
-        """Rank a change, alike on all machines and above all that it knows."""
+        """Return a sort key that is the same on all machines, and puts a change after its ancestors."""
         return self._knows[self._places[change]].bit_count(), change
 
     def may_write_under(self, key: Cid) -> bool:
-        """Tell whether only the present members can have a key, and all of them may (rule 5)."""
+        """Tell whether a key may seal new records: all members may have it, and nobody else (rule 5)."""
         change = self[key]
         is_fresh = not self._ending_keys & ~self._knows[self._places[key]]
         return is_fresh and bool(self.seats(change.author)) and (change.author, change.by) not in self.lost
@@ -211,7 +227,7 @@ class ChangeLog:
         return any(self.entitles(seat.id, key) for seat, _ in self.seats(person))
 
     def entitles(self, seat: Cid, key: Cid) -> bool:
-        """Tell whether a seat, while it lives, reads under a key."""
+        """Tell whether a seat, as long as it is live, gives its person the right to a key."""
         add, act = self[seat].act, self[key].act
         if not isinstance(add, Add):
             return False
@@ -220,30 +236,34 @@ class ChangeLog:
         return add.past or self.knows(key, seat)
 
     def is_suspended(self, link: Cid) -> bool:
-        """Tell whether a person who is no longer welcome may have a link's text."""
+        """Tell whether an invitation link is suspended, since an unwelcome person may have its text."""
         unknown = ~self._knows[self._places[link]]
         is_used_up = (self._acts[Add] & unknown).bit_count() >= MAX_LINK_GUESTS
         return self.is_void(link) or is_used_up or bool(self._ending_links & unknown)
 
     def summary(self) -> tuple[Cid, ...]:
-        """Name the heads, and ever older changes for a peer that lacks the heads."""
+        """Return change ids that tell a peer what this log has.
+
+        They are the heads, and ever older changes in case the peer does not have the heads.
+        """
         older = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
         return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MAX_SUMMARY_IDS]
 
     def heads_for(self, person: AuthorId) -> frozenset[Cid]:
-        """Return the newest changes for a person: all for a member, else those that put them out."""
+        """Return the newest changes to send a person: all heads, or a non-member's own removals."""
         if self.seats(person):
             return frozenset(self.heads)
         return frozenset(filter(None, (self.cause(seat.id) for seat, _ in self.all_seats(person))))
 
     def between(self, held: Iterable[Cid], heads: Iterable[Cid]) -> list[Change]:
-        """List the changes up to `heads` that a holder of others may lack, parents first."""
+        """List `heads` and their ancestors, except for `held` and their ancestors. Parents come first."""
         return [
             self.changes[place]
             for place in _bit_positions(self._ancestor_mask(heads) & ~self._ancestor_mask(held))
         ]
 
     def _exceeds_plain_limits(self, earlier_log: ChangeLog, sender: AuthorId) -> bool:
+        """Tell whether the changes added since `earlier_log` pass a limit on non-admin changes."""
         if self._plain == earlier_log._plain:
             return False
         sender_places = [
@@ -259,6 +279,7 @@ class ChangeLog:
         return [(change, change.act) for change in changes if isinstance(change.act, kind)]
 
     def _ancestor_mask(self, changes: Iterable[Cid]) -> int:
+        """Return the mask of the given changes and all their ancestors. Unknown ids are skipped."""
         mask = 0
         for change in changes:
             if (place := self._places.get(change)) is not None:
@@ -303,7 +324,10 @@ class ChangeLog:
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
     def _index_voidable(self, change: Change, place: int) -> None:
-        """No held removal or loss can know a change that arrives after it."""
+        """Index a change that can become void, and void it now if its seat or device no longer counts.
+
+        No stored removal or loss can know a change that arrives after it.
+        """
         _set_bit(self._voidable, (change.author, change.by), place)
         for loss in _bit_positions(self._losses.get((change.author, change.by), 0) & self._final_losses):
             self._void.setdefault(place, loss)
@@ -338,7 +362,7 @@ class ChangeLog:
             self._mark_void(self._voidable.get(loss.device, 0), place)
 
     def _mark_void(self, mask: int, cause: int) -> None:
-        """Mark those that the cause does not know, and all that were made under them."""
+        """Void the changes in `mask` that the cause does not know, and all changes made under them."""
         pending = list(_bit_positions(mask & ~self._knows[cause]))
         while pending:
             if (place := pending.pop()) not in self._void:
@@ -347,6 +371,7 @@ class ChangeLog:
 
 
 def root_begun_by(first: Change) -> bytes:
+    """Return the root of the log that a first change begins: its id for a continuation, else `ORIGINAL`."""
     return first.id if isinstance(first.act, Add) and first.act.continues else ORIGINAL
 
 

@@ -18,10 +18,13 @@ def followed_team(circle: AnyCircle | None) -> str | None:
 
 
 def people_due_for_removal(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
-    """Find a section's people who are out of its team, or whom no member of the team stands behind."""
+    """Find the members of a section who must be removed because they do not belong to its team.
+
+    They are former members of the team, or outsiders whom no member of the team has added.
+    """
     if team is None:
         return frozenset()
-    # Members refuse the team's seat of a removed admin's guest. A member's guest may just be new.
+    # Members refuse the team seat of a removed admin's guest. A member's guest may just be new.
     return frozenset(
         person
         for person in section.people - team.people
@@ -30,15 +33,16 @@ def people_due_for_removal(section: AnyCircle, team: AnyCircle | None) -> frozen
 
 
 def people_to_remove(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
-    """Find the people whom a person's machine removes from a section (rule 1)."""
+    """Find the people whom the machine of `admin` must remove from a section (rule 1)."""
     is_entitled = team is not None and admin in section.admins and admin in team.people
     return people_due_for_removal(section, team) if is_entitled else frozenset()
 
 
 def is_added_by_team_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
-    """Tell whether an admin of the team stands behind a person's seat.
+    """Tell whether a team's admin added a person to a section, or founded that section.
 
-    Anybody can write `followed_team_id`.
+    The founder may also be a former admin who is still a member. The check is needed because anybody can
+    write `followed_team_id`.
     """
     return section.owner in team.removers & team.people or not team.admins.isdisjoint(
         section.added_by(person)
@@ -54,7 +58,7 @@ def people_added_since(section: AnyCircle, admin: AuthorId, time: int) -> set[Au
 
 
 def find_repeated_removals(section: Team, team_removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
-    """Find the removals in a section that the same commands wrote as some removals from its team."""
+    """Find the removals from a section that were written by the same commands as `team_removals`."""
     return [
         change.id
         for team_removal, act in team_removals

@@ -1,4 +1,4 @@
-"""A circle as its changes make it: people, names, links, and the epochs whose keys are held."""
+"""A circle's state as its log of changes defines it: people, names, invitation links and key epochs."""
 
 from __future__ import annotations
 
@@ -27,12 +27,15 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import dataclass
 
 MAX_RETURNS = 3
-"""Times that a leaver came back unasked in release 0.3. Only `Team.leavers` has it, a released name."""
+"""How often release 0.3 lets a leaver come back unasked. Only the released `Team.leavers` uses it."""
 
 
 @dataclass(frozen=True)
 class Team:
-    """The counterpart of `NamedCircle`. `epochs` has the change of each held key, by the epoch's tag."""
+    """A circle whose members follow from a log of changes, where `NamedCircle` has rosters.
+
+    `epochs` maps the tag of each epoch whose key is stored to the id of that key's change.
+    """
 
     log: ChangeLog
     epochs: Mapping[bytes, Cid]
@@ -58,11 +61,12 @@ class Team:
 
     @cached_property
     def people(self) -> frozenset[AuthorId]:
+        """All current members, including the founder if they are still one."""
         return frozenset(add.person for seat, add in self.log.acts(Add) if self.log.cause(seat.id) is None)
 
     @cached_property
     def members(self) -> frozenset[AuthorId]:
-        """The people beside the founder."""
+        """The current members other than the founder."""
         return self.people - {self.owner}
 
     @cached_property
@@ -79,7 +83,7 @@ class Team:
 
     @cached_property
     def followed_team_id(self) -> str | None:
-        """The id of the team that this circle is a section of. The first act that counts decides."""
+        """The id of the team that this circle is a section of. The earliest valid `Follows` decides."""
         log = self.log
         candidates = [
             (log.order(change.id), act.team)
@@ -92,7 +96,7 @@ class Team:
 
     @cached_property
     def mailbox_hint(self) -> str | None:
-        """The last hint of the mailbox: empty if it has ended, None if there never was one."""
+        """The hint that says where the mailbox is: empty if it has ended, None if there never was one."""
         log = self.log
         hints = [
             (log.order(change.id), act.hint)
@@ -114,13 +118,13 @@ class Team:
 
     @cached_property
     def mailbox_changes(self) -> list[Change]:
-        """The changes of the mailbox that count, the deciding one last."""
+        """The valid changes of the mailbox, in order. The last one decides."""
         changes = (change for change, _ in self.log.admin_acts(SetMailbox) if not self.log.is_void(change.id))
         return sorted(changes, key=lambda change: self.log.order(change.id))
 
     @property
     def mailbox_update(self) -> Cid | None:
-        """The deciding change, if it may have changed the place without a move."""
+        """The id of the last mailbox change, if it may have changed the place without being a move."""
         if len(changes := self.mailbox_changes) < 2 or not self.mailbox_hint:
             return None
         return None if self.last_mailbox_move in (changes[-1].id, *changes[-1].parents) else changes[-1].id
@@ -134,6 +138,7 @@ class Team:
 
     @cached_property
     def former(self) -> frozenset[AuthorId]:
+        """The people whom the log names, but who are not members now."""
         return frozenset(act.person for _, act in self._person_acts) - self.people
 
     @cached_property
@@ -156,7 +161,7 @@ class Team:
 
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
-        """The plain members whom release 0.3 lets come back, and whether they had the past."""
+        """The former non-admins whom release 0.3 lets come back, and whether each had the history."""
         log, former_non_admins = self.log, self.former - self.removers
         return {
             act.person: act.past
@@ -173,7 +178,7 @@ class Team:
 
     @cached_property
     def links(self) -> Mapping[bytes, tuple[int, bool]]:
-        """The earliest end of each link, and whether it is suspended, by its public key."""
+        """The expiry time of each invitation link and whether it is suspended, by its public key."""
         links: dict[bytes, tuple[int, bool]] = {}
         for change, link in self._link_acts:
             until, suspended = links.get(link.key, (link.until, False))
@@ -187,15 +192,16 @@ class Team:
 
     @cached_property
     def writing_tag(self) -> bytes | None:
-        """The epoch to write under; None if the next writer has to make one."""
+        """The tag of the epoch whose key seals new records, or None if the next writer must make one."""
         keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
         return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
 
     def has_epoch_ended(self, tag: bytes) -> bool:
+        """Tell whether the epoch with this tag is no longer used for new records."""
         return tag != self.writing_tag
 
     def role_of(self, person: AuthorId) -> str:
-        """Name the role of a member."""
+        """Return a member's role: admin, writer or reader."""
         return ADMIN if person in self.admins else READER if person in self.readers else WRITER
 
     def last_role(self, person: AuthorId) -> str | None:
@@ -206,7 +212,7 @@ class Team:
         return next((add.role for add in reversed(adds) if add.role or add.admin), None)
 
     def reader_seats(self, person: AuthorId) -> list[Cid]:
-        """List a person's live seats that say `reader`, and that no live seat with a role knows."""
+        """List a person's live seats with the role `reader` that no later live seat with a role overrides."""
         seats = [(seat.id, add.role) for seat, add in self.log.seats(person) if add.role]
         return [
             seat
@@ -215,7 +221,7 @@ class Team:
         ]
 
     def epochs_before_demotion(self, person: AuthorId) -> frozenset[bytes]:
-        """Find the tags of the held epochs under which a reader may still have written as a writer."""
+        """Find the tags of the stored epochs under which a reader may still have written as a writer."""
         log = self.log
         seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id))
         if seats[0][1].role == READER and not any(add.admin or add.role == WRITER for _, add in seats):
@@ -228,11 +234,11 @@ class Team:
         )
 
     def build_link_act(self, key: bytes, until: int) -> Link | ReaderLink:
-        """Build the act that gives a held link another end. It keeps the link's kind."""
+        """Build the act that gives an existing link a new expiry time. It keeps the link's kind."""
         return ReaderLink(key, until) if key in self.reader_links else Link(key, until)
 
     def link_state(self, key: bytes, now: int) -> JoinState:
-        """Judge a link at a time in ms since 1970."""
+        """Return whether a link admits guests at `now` (ms since 1970), or why it does not."""
         until, suspended = self.links.get(key, (0, False))
         if until <= now:
             return JoinState.EXPIRED if until else JoinState.UNKNOWN
@@ -242,24 +248,26 @@ class Team:
         return [key for key in self.links if self.link_state(key, now) is JoinState.ADMITTED]
 
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
+        """Return the admins who granted a person's live seats."""
         return frozenset(seat.author for seat, _ in self.log.seats(person))
 
     def epoch_tags_in_order(self) -> list[bytes]:
-        """List the tags of the held epochs."""
+        """List the tags of the stored epochs, oldest first."""
         return sorted(self.epochs, key=lambda tag: (self.log.order(self.epochs[tag]), tag))
 
     def has_past(self, person: AuthorId) -> bool:
+        """Tell whether a member may read the team's history from before they joined."""
         return any(add.past for _, add in self.log.seats(person))
 
     def readable_by(self, person: AuthorId) -> list[bytes]:
-        """List the tags of the held epochs whose keys a person may have."""
+        """List the tags of the stored epochs whose keys a person may have."""
         seats = [seat.id for seat, _ in self.log.seats(person)]
         return [
             tag for tag, key in self.epochs.items() if any(self.log.entitles(seat, key) for seat in seats)
         ]
 
     def ever_readable_by(self, person: AuthorId) -> set[bytes]:
-        """Find the tags of the held epochs whose keys a person may have got, also before a removal."""
+        """Find the tags of the stored epochs whose keys a person may have got, also before a removal."""
         log = self.log
         seats = [(seat.id, log.cause(seat.id)) for seat, _ in log.all_seats(person)]
         return {
@@ -270,7 +278,7 @@ class Team:
         }
 
     def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:
-        """Find the members who owe their seat, or being an admin, to some changes alone."""
+        """Find the members who owe their membership, or their admin role, to the given changes alone."""
         derived_ids = self.log.made_under(changes)
         return {
             person
@@ -288,7 +296,7 @@ class Team:
 
     @cached_property
     def _person_acts(self) -> list[tuple[Cid, Add | Former]]:
-        """The changes that name people; the one that counts most is last."""
+        """The ids and acts of all `Add` and `Former` changes. Later entries take precedence."""
         log = self.log
         mentions: list[tuple[Cid, Add | Former]] = [(change.id, act) for change, act in log.acts(Add)]
         mentions += [(change.id, act) for change, act in log.acts(Former) if not log.is_void(change.id)]

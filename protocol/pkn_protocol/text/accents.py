@@ -21,7 +21,7 @@ _ACCENTED_LETTERS = {
     "it": ("à", "è", "é", "ì", "ò", "ù"),
     "pt": ("á", "â", "ã", "é", "ê", "í", "ó", "ô", "õ", "ú", "ç", "çã", "çõ"),
 }
-"""The letters that can change a stem. One of them in a word gives all stems of the dictionaries' words."""
+"""The letters that can change a stem, by language. One per word yields the stems of all dictionary words."""
 _ENDING_CHARS = 11
 
 
@@ -34,9 +34,9 @@ class Respelling(NamedTuple):
 
 
 def accented_spellings(word: str, langs: Collection[str]) -> list[Respelling]:
-    """List the spellings of a normal word that have another stem than it has without accents.
+    """List the accented spellings of a normalised word whose stems differ from the unaccented word's.
 
-    Most of them are no words.
+    Most of them are not real words.
     """
     accented_langs = sorted(_ACCENTED_LETTERS.keys() & map(primary, langs))
     return [

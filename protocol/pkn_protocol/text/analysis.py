@@ -18,12 +18,13 @@ from pkn_protocol.text.snowball import stemmer
 from pkn_protocol.values import value_class
 
 ANALYSER = 1
+"""The version of this text analysis, which sketches carry."""
 WORD_CHARS = 64
 """Longer words are cut to this many code points: they are keys or noise, and cost memory."""
 STEM_BITS = 24
 _STEM_BYTES = STEM_BITS // 8
 
-# Bounds of the memory of tokens, some 5 MiB a language when full.
+# Limits of the token cache, which takes some 5 MiB for each language when full.
 _MAX_CACHED_TOKENS = 20_000
 _MAX_CACHED_TOKEN_CHARS = 64
 _MAX_CACHED_TOKEN_STEMS = 8
@@ -37,15 +38,16 @@ UNSPACED = re.compile(
     "\u31f0-\u31ff\u3400-\u4dbf\u4e00-\u9fff\ua960-\ua97f\uac00-\ud7ff\uf900-\ufaff\U0001aff0-\U0001afff"
     "\U0001b000-\U0001b16f\U00020000-\U0003ffff]+"
 )
+"""Matches a run of characters of the scripts that are written without spaces between words."""
 _FINAL_SEPARATOR = " "
 
 
 @value_class
 class Word:
-    """A word in a text: code points `start` (inclusive) to `end` (exclusive) of the text as given.
+    """A word's position in a text, from code point `start` up to but not including `end`.
 
-    `stems` has its hash, and is empty for a stop word. In scripts without spaces each bigram is a word, so
-    that neighbours overlap by one character.
+    `stems` has the hash of its stem, and is empty for a stop word. In scripts without spaces each bigram is a
+    word, so that neighbours overlap by one character.
     """
 
     start: int
@@ -54,7 +56,7 @@ class Word:
 
 
 def analyse(text: str, lang: str) -> list[int]:
-    """The hashes of the stems of a text in order, stop words left out. `lang` is a tag of RFC 5646."""
+    """Return the hashes of a text's stems in order, without stop words. `lang` is an RFC 5646 tag."""
     analyser = Analyser(analysed_as(lang))
     get_cached = analyser.known.get
     stems: list[int] = []
@@ -65,7 +67,7 @@ def analyse(text: str, lang: str) -> list[int]:
 
 
 def words(text: str, lang: str) -> Iterator[Word]:
-    """The words of a text with their places, for passages and marks."""
+    """Yield the words of a text with their positions and stems, for passages and highlighting."""
     analyser = Analyser(analysed_as(lang))
     for match in _TOKEN.finditer(text):
         offset = match.start()
@@ -78,17 +80,17 @@ def words(text: str, lang: str) -> Iterator[Word]:
 
 
 def query_stems(word: str, langs: Iterable[str]) -> frozenset[int]:
-    """The stems that a word of a query may have: in each language at hand, and unstemmed.
+    """Return the stem hashes that a query's word may have: in each of `langs`, and unstemmed.
 
-    A language adds nothing for its stop words; unstemmed they remain. A word in a script without spaces
-    yields its bigrams.
+    A language adds nothing for its stop words, but their unstemmed form remains. A word in a script without
+    spaces yields its bigrams.
     """
     languages = {analysed_as(lang) for lang in langs} | {UNSTEMMED}
     return frozenset(stem for lang in languages for stem in analyse(word, lang))
 
 
 def normal_words(text: str) -> list[str]:
-    """The words of a text in their normal form, neither stemmed nor with stop words left out.
+    """Return the words of a text in their normal form, unstemmed and including stop words.
 
     A run of a script without spaces is one word, of any length.
     """
@@ -100,13 +102,16 @@ def normal_words(text: str) -> list[str]:
 
 
 def is_single_unspaced(word: str) -> bool:
-    """Whether a normal word is one character of a script without spaces, of which texts yield bigrams."""
+    """Tell whether a normalised word is a single character of a script without spaces.
+
+    Texts in such scripts yield bigrams.
+    """
     return len(word) == 1 and UNSPACED.fullmatch(word) is not None
 
 
 @word_cache(maxsize=_MAX_CACHED_HASHES)
 def stem_hash(stem: str) -> int:
-    """The 24-bit hash of a stem: the first three bytes of the SHA-256 of its UTF-8, big-endian.
+    """Return the 24-bit hash of a stem: the first three bytes of the SHA-256 of its UTF-8, big-endian.
 
     The language is not in it, so that a name is found in texts of all languages.
     """
@@ -114,7 +119,7 @@ def stem_hash(stem: str) -> int:
 
 
 class Analyser:
-    """A language's stop words and stemmer, made for one text: threads must not share a stemmer."""
+    """A language's stop words and stemmer. Make one for each text, as threads must not share a stemmer."""
 
     __slots__ = ("_language", "_stemmer", "_stop_words", "known")
 
@@ -122,13 +127,13 @@ class Analyser:
         self._language = language
         self.known = _TOKEN_CACHES[language]
         self._stop_words = STOP_WORDS.get(language, frozenset())
-        # Made at the first word that is new (a quarter of a microsecond).
+        # Created at the first uncached word (a quarter of a microsecond).
         self._stemmer: Callable[[str], str] | None = None
 
     def stems_of(self, token: str) -> tuple[int, ...]:
-        """The stems of a token between white space, which are remembered in `known`."""
+        """Return the stem hashes of a whitespace-delimited token, and cache them in `known`."""
         if token.isascii():
-            # The normal form of ASCII is its small letters, and its words need no look at categories.
+            # The normal form of ASCII is its lower case, and its words need no check of Unicode categories.
             stems = map(self.stem_of, _ASCII_WORD.findall(token.lower()))
             token_stems = tuple([stem for stem in stems if stem is not None])
         else:
@@ -140,11 +145,11 @@ class Analyser:
         return token_stems
 
     def stem_of(self, word: str) -> int | None:
-        """The hash of a normal word's stem; None for a stop word."""
+        """Return the hash of a normalised word's stem, or None for a stop word."""
         word = word[:WORD_CHARS]
         if word in self._stop_words:
             return None
-        # Most new tokens are known words with other signs or capitals.
+        # Most new tokens are cached words with other punctuation or capitals.
         if (cached_stems := self.known.get(word)) and word.isascii() and word.isalnum() and word.islower():
             return cached_stems[0]
         stem = without_accents(self._apply_stemmer(word))
@@ -167,15 +172,15 @@ class Analyser:
         return self._stemmer(word)
 
 
-# Tokens to their stems, a language each. Threads may share them: single operations of a dict are atomic, and
-# all threads would store the same.
+# One cache from tokens to their stems for each language. Threads may share them: single operations of a dict
+# are atomic, and all threads would store the same.
 _TOKEN_CACHES: dict[str, dict[str, tuple[int, ...]]] = {
     language: WordDict() for language in (*LANGUAGES, UNSTEMMED)
 }
 
 
 def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:
-    """(start, end, whether of a script without spaces) of the words of a normal text."""
+    """Yield each word of a normalised text as (start, end, whether its script has no spaces)."""
     if normal.isascii():
         for match in _ASCII_WORD.finditer(normal):
             yield *match.span(), False
@@ -193,7 +198,7 @@ def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:
 
 
 def _split_by_script(normal: str, start: int, end: int) -> Iterator[tuple[int, int, bool]]:
-    """A run of letters, marks and numbers, cut where a script without spaces begins or ends."""
+    """Split a run of letters, marks and numbers where a script without spaces begins or ends."""
     position = start
     for match in UNSPACED.finditer(normal, start, end):
         yield from _without_leading_marks(normal, position, match.start(), unspaced=False)
@@ -212,7 +217,7 @@ def _without_leading_marks(
 
 
 def _bigrams(start: int, end: int) -> Iterator[tuple[int, int]]:
-    """The pairs of neighbours in a run; a single character stands alone."""
+    """Yield the span of each pair of adjacent characters in a run. A single character stands alone."""
     if end - start == 1:
         yield start, end
     for position in range(start, end - 1):

@@ -1,4 +1,4 @@
-"""Versions and what they were written from, and the merge of several versions over their common ancestors."""
+"""The ancestry of a text's versions, and the merge of several versions over their common ancestors."""
 
 from __future__ import annotations
 
@@ -11,19 +11,22 @@ from pkn_protocol.text.merge import MergedText, merge_bases, merge_texts
 from pkn_protocol.values import value_class
 
 MAX_BASES = 16
-"""Earlier versions that one merge reads. A page that needs more was written by a program to need them."""
+"""Limit on the ancestors that one merge reads. Only a page crafted by a program needs more."""
 
 V = TypeVar("V", bound=Hashable)
 
 
 class Ancestry(Generic[V]):
-    """The versions of a text. `parents` has those that each was written from, with any earlier ones."""
+    """The graph of a text's versions.
+
+    `parents` maps each version to the versions that it was written from, and may include earlier ancestors.
+    """
 
     def __init__(self, parents: Mapping[V, Collection[V]]) -> None:
         self._parents = parents
 
     def upto(self, versions: Iterable[V]) -> set[V]:
-        """Return the versions and all that they were written from."""
+        """Return the given versions and all their ancestors."""
         ancestors = set[V]()
         waiting = list(versions)
         while waiting:
@@ -34,13 +37,13 @@ class Ancestry(Generic[V]):
         return ancestors
 
     def newest(self, versions: Iterable[V]) -> list[V]:
-        """Return those of the versions that no other of them was written from, in the given order."""
+        """Return the given versions that are not ancestors of another one of them, in the given order."""
         candidates = list(dict.fromkeys(versions))
         ancestors = self.upto(parent for version in candidates for parent in self._parents.get(version, ()))
         return [version for version in candidates if version not in ancestors]
 
     def in_order(self, versions: Collection[V], age: Callable[[V], tuple[int, bytes]]) -> list[V]:
-        """Return the versions oldest first, each behind those that it was written from."""
+        """Sort versions oldest first, with each version after its parents."""
         included = set(versions)
         pending_parents = {
             version: included.intersection(self._parents.get(version, ())) for version in versions
@@ -62,7 +65,7 @@ class Ancestry(Generic[V]):
         return ordered
 
     def common(self, one: Collection[V], other: Collection[V]) -> list[V]:
-        """Return the nearest versions that both sides were written from."""
+        """Return the nearest common ancestors of two groups of versions."""
         return self.newest(self.upto(one) & self.upto(other))
 
 
@@ -72,7 +75,11 @@ MergePlan: TypeAlias = tuple[tuple[V, "MergePlan[V]"], ...]
 
 @value_class
 class MergedVersions:
-    """`is_based`: the text of each common ancestor was there. Else whatever differs has marks."""
+    """The result of merging several versions of a text.
+
+    `is_based` means that the text of each common ancestor was available. Otherwise every difference has
+    conflict markers.
+    """
 
     merged: MergedText
     is_based: bool

@@ -1,4 +1,4 @@
-"""The words of a question, with all that they may be written as in a text."""
+"""The words of a search query, each with the forms in which a text may have it."""
 
 from __future__ import annotations
 
@@ -27,15 +27,16 @@ from pkn_protocol.text.normal import normal_form
 _PUNCTUATION_TO_SPACES = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256))
 _SHARP_SUFFIX = re.compile("#(?<=[a-z]#)")
 _MAX_CACHED_TOKEN_CHARS = 24
-"""The words of tokens up to this length are remembered: some 3 MiB when full."""
+"""The words of tokens up to this length are cached. The full cache takes some 3 MiB."""
 _PREFIX_QUERY = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
 
 
 class AskedWord(NamedTuple):
-    """A word of a question, in its normal form.
+    """A word of a search query, in its normal form.
 
-    `analysed` is the part that text analysis 1 reads, `forms` are other words for the same thing, and `names`
-    are hashed as they are. `exact` names this very thing; what has it is found before what may have it.
+    `analysed` is the part that text analysis 1 reads. `forms` are other spellings of the same word. `names`
+    are hashed without stemming. `exact` has the names of precisely this thing, and texts with them are found
+    before texts that only may mean it. `is_beginning` marks a prefix, as in postg*.
     """
 
     word: str
@@ -47,12 +48,12 @@ class AskedWord(NamedTuple):
 
 
 def asked_words(text: str) -> list[AskedWord]:
-    """The words of a question. A run of a script without spaces is one word, of any length."""
+    """Split a query into words. A run of a script without spaces is one word, of any length."""
     return [word for token in text.split() for word in _parse_query_token(token)]
 
 
 def plain_words(text: str) -> list[str]:
-    """The words of a text in order, as phrases are looked for in it: with whole names such as C#."""
+    """Return a text's normalised words in order, for phrase matching. Names such as C# stay in one piece."""
     words: list[str] = []
     # One phrase may be looked for in a thousand texts, so plain ASCII is read a paragraph at a time.
     for paragraph in text.split("\n\n"):
@@ -74,7 +75,7 @@ def plain_words(text: str) -> list[str]:
 
 
 def _may_have_symbol_name(normal: str) -> bool:
-    """Tell whether a text may have a name with signs, as `read_pieces` finds them."""
+    """Tell whether a text may have a name with symbols, such as C++, that `read_pieces` would find."""
     return "++" in normal or ".net" in normal or ("#" in normal and _SHARP_SUFFIX.search(normal) is not None)
 
 
@@ -100,7 +101,7 @@ def _parse_query_token(token: str) -> Iterator[AskedWord]:
     for piece in pieces:
         word = _truncated_word(piece)
         if piece.kind is PieceKind.NAME:
-            # Of C# the analysis reads the C, and nothing of an emoji.
+            # Analysis 1 reads only the C of C#, and nothing of an emoji.
             yield AskedWord(word, word, names=(word,), exact=(word,))
         elif piece.kind is PieceKind.RUN:
             yield AskedWord(word, word)

@@ -1,4 +1,4 @@
-"""The places where a merged text has several wordings between marks, and the text after a choice."""
+"""Merge conflicts in a text: finding them by their markers, and resolving them by the user's choice."""
 
 from __future__ import annotations
 
@@ -11,16 +11,22 @@ from pkn_protocol.values import value_class
 
 BEGIN_MARKER, MIDDLE_MARKER, END_MARKER = "<" * 7, "=" * 7, ">" * 7
 MAX_WORDINGS = 16
-"""Wordings in one place, and places within each other. No merge has more versions."""
+"""Limit on the wordings of one conflict, and on the nesting of conflicts. No merge has more versions."""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 NAMED_MARKER = re.compile(rf"^({BEGIN_MARKER}|{END_MARKER}) (.*)", re.MULTILINE)
-"""A merge that the user asks for names the authors at its marks. In a stored text, such a line is quoted."""
+"""Matches a conflict marker that is followed by an author's name.
+
+A merge that the user asks for writes such markers. In a stored text, such a line is only a quotation.
+"""
 _Wordings = list[list[int]]
 
 
 @value_class
 class ConflictBlock:
-    """The lines from `begin` to before `end`, marks included. Each wording is the numbers of its lines."""
+    """One merge conflict: the lines from `begin` up to but not including `end`, markers included.
+
+    Each of the competing `wordings` is a list of line numbers.
+    """
 
     begin: int
     end: int
@@ -28,14 +34,15 @@ class ConflictBlock:
 
 
 def split_lines(text: str) -> list[str]:
-    """Split a text as Markdown does. The lines keep their ends."""
+    """Split a text into lines as Markdown does. The lines keep their line endings."""
     return _LINE.findall(text)
 
 
 def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
-    """Find the places with several wordings. The marks of three versions nest, and count as one place."""
+    """Find the merge conflicts in a text. The markers of three versions nest, and count as one conflict."""
     conflicts: list[ConflictBlock] = []
-    # Each open place has its first line and its sides. A side is one wording, unless it has a place within.
+    # Each open block has its first line and its sides. A side is one wording, unless it has a nested
+    # conflict.
     open_blocks: list[tuple[int, list[_Wordings]]] = []
     bare_lines = [line.rstrip("\r\n") for line in lines]
     separators = _find_separators(bare_lines)
@@ -47,7 +54,7 @@ def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
         elif open_blocks and bare_line == END_MARKER:
             begin, sides = open_blocks.pop()
             wordings = [wording for side in sides for wording in side]
-            # A text that only lists the marks has no words between them.
+            # A text that only lists the markers has no words between them.
             is_conflict = len(sides) > 1 and len(wordings) <= MAX_WORDINGS and any(wordings)
             if is_conflict:
                 while conflicts and conflicts[-1].begin > begin:
@@ -63,7 +70,10 @@ def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
 
 
 def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, list[str]]]:
-    """Find the places with two wordings and their authors, unless a wording has a line like a mark."""
+    """Find the conflicts with two wordings, each with the authors' names from its markers.
+
+    A conflict is skipped if a wording has a line that looks like a marker.
+    """
     bare_lines = [NAMED_MARKER.sub(r"\1", line).rstrip("\r\n") for line in lines]
     return [
         (
@@ -76,7 +86,10 @@ def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, li
 
 
 def _find_separators(bare_lines: Sequence[str]) -> set[int]:
-    """Find the lines that part wordings. Underlines and the marks of quoted conflicts look the same."""
+    """Find the numbers of the lines that separate a conflict's wordings.
+
+    Underlines of headings and the markers of quoted conflicts look the same.
+    """
     separators, is_quoted = set[int](), False
     open_blocks: list[dict[int, bool]] = []
     for number, bare_line in enumerate(bare_lines):
@@ -101,7 +114,10 @@ def _extend_wordings(side: _Wordings, additions: _Wordings) -> None:
 
 
 def conflicts_by_name(lines: Sequence[str]) -> dict[str, ConflictBlock]:
-    """Name each place by its words and its turn among equal ones, so that a choice finds it after edits."""
+    """Map a stable name to each conflict, so that the user's choice still finds it after edits.
+
+    The name has a hash of the conflict's text, and its position among identical conflicts.
+    """
     by_digest = defaultdict(list)
     for conflict in find_conflicts(lines):
         content = "".join(lines[conflict.begin : conflict.end]).rstrip().encode(errors="replace")
@@ -114,7 +130,10 @@ def conflicts_by_name(lines: Sequence[str]) -> dict[str, ConflictBlock]:
 
 
 def resolve_conflict(text: str, name: str, choice: int | None) -> str | None:
-    """Keep one wording of a place, or with None all of them. Return None if the text lacks it."""
+    """Return the text with the named conflict resolved, or None if that conflict or wording is missing.
+
+    `choice` is the index of the wording to keep. None keeps all wordings.
+    """
     lines = split_lines(text)
     conflict = conflicts_by_name(lines).get(name)
     if conflict is None or not (choice is None or 0 <= choice < len(conflict.wordings)):
@@ -123,7 +142,10 @@ def resolve_conflict(text: str, name: str, choice: int | None) -> str | None:
 
 
 def resolve_conflicts(lines: Sequence[str], choices: Sequence[tuple[ConflictBlock, int | None]]) -> str:
-    """Keep one wording of each place, or with None all of them. The places are in order."""
+    """Return the text with several conflicts resolved. They must be given in the order of the text.
+
+    Each choice is the index of the wording to keep. None keeps all wordings.
+    """
     resolved = list(lines)
     for conflict, choice in reversed(choices):
         resolved[conflict.begin : conflict.end] = _chosen_lines(lines, conflict, choice)

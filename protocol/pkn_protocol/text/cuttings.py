@@ -1,4 +1,4 @@
-"""Changes in a cutting, told apart from what it only left out."""
+"""Comparison of a cutting (an excerpt) with its source, which tells real edits from mere omissions."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from pkn_protocol.text.matching import LineMatcher, lines_of
 
 _WORD = re.compile(r"\w+")
 _MIN_SIMILARITY = 0.5
-"""Share of common words from which on a line is another wording, not another line."""
+"""Minimum share of common words for a line to count as a rewording of another line."""
 _MAX_LINE_PAIRS = 200_000
-"""Pairs of lines compared by their words in one place."""
+"""Limit on the pairs of lines that are compared by their words in one changed block."""
 
 
 def has_lines(text: str, part: str) -> bool:
-    """Whether each line of a part is in the text already."""
+    """Tell whether every non-empty line of `part` is already in `text`."""
     return set(lines_of(part)) <= {*lines_of(text), ""}
 
 
 def with_left_out(whole: str, cutting: str) -> str:
-    """Return the text that a cutting was made of, with the lines that the cutting changed or added.
+    """Return the source text `whole` with a cutting's edits applied. Lines that the cutting omits stay.
 
     Raises:
         TooDifferent: comparing them would take too long.
@@ -42,7 +42,7 @@ def with_left_out(whole: str, cutting: str) -> str:
 
 
 class _Line(NamedTuple):
-    """A line that is not empty, the empty ones above it, and how many it needs below."""
+    """A non-empty line, with the number of empty lines above it and the number that it needs below."""
 
     text: str
     blanks_above: int
@@ -50,7 +50,7 @@ class _Line(NamedTuple):
 
 
 def _non_blank_lines(text: str) -> tuple[list[_Line], int]:
-    """The lines of a text that are not empty, and the number of empty ones at its end."""
+    """Return the non-empty lines of a text, and the number of empty lines at its end."""
     lines: list[_Line] = []
     gap = 0
     for line in lines_of(text):
@@ -61,7 +61,7 @@ def _non_blank_lines(text: str) -> tuple[list[_Line], int]:
 
 
 def _apply_rewordings(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]:
-    """The old lines, with each new one in the place of that which it rewords, or as a further one."""
+    """Return the old lines, with each new line replacing the line that it rewords, or else inserted."""
     old_words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_word_set(line) for line in old]
     merged: list[_Line] = []
     position = 0

@@ -55,6 +55,6 @@ def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
 
 
 def _unchanged_positions(base: Sequence[str], changed: Sequence[str]) -> dict[int, int]:
-    """Map the position of each kept element to its new position, in order."""
+    """Map the position of each unchanged element of `base` to its position in `changed`, in order."""
     blocks = LineMatcher(None, base, changed).get_matching_blocks()
     return {old + step: new + step for old, new, length in blocks for step in range(length)}

@@ -1,4 +1,4 @@
-"""What changed between two texts, as a unified diff."""
+"""Unified diffs between two texts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _CONTEXT_LINES = 3
 
 
 def unified_diff(before: str, after: str, names: tuple[str, str]) -> str:
-    """Compare two texts; empty where no line differs. A newline at the end makes no difference.
+    """Return the unified diff of two texts, empty if no line differs. A final newline is ignored.
 
     Raises:
         TooDifferent: comparing them would take too long.
@@ -38,5 +38,5 @@ def _diff_lines(a: list[str], b: list[str]) -> Iterator[str]:
 
 
 def _format_range(start: int, end: int) -> str:
-    """Lines as diff counts them: from 1, and an empty range from the line before it."""
+    """Format a range of lines as diff does: counted from 1, and an empty range from the line before it."""
     return str(end) if end - start == 1 else f"{start + 1 if end > start else start},{end - start}"

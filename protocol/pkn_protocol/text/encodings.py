@@ -41,7 +41,7 @@ _DISPLAY_NAMES = {
     "euc_jis_2004": "EUC-JP",
     "cp949": "EUC-KR",
 }
-# Web pages and XML say their encoding near the beginning; browsers take these names for larger code pages.
+# Web pages and XML declare their encoding near the beginning. Browsers read some names as larger code pages.
 _CHARSET_DECLARATION = re.compile(
     rb"""(?:charset\s*=\s*|<\?xml[^>]*encoding\s*=\s*)["']?([\w:.-]+)""", re.IGNORECASE
 )
@@ -55,13 +55,13 @@ _SUPERSET_CODECS = {
     "euc_kr": "cp949",
     "big5": "big5hkscs",
 }
-# Python has codecs that are no encodings of texts; the first two take quadratic time.
+# Python has codecs that are not text encodings. The first two take quadratic time.
 _NON_TEXT_CODECS = frozenset(
     {"punycode", "idna", "unicode-escape", "raw-unicode-escape", "undefined", "mbcs", "oem"}
 )
 _DECLARATION_SCAN_BYTES = 4096
 _SAMPLE_BYTES = 64 * 1024
-# A file with this many good characters of several bytes for each stray byte is UTF-8 all the same.
+# A file with this many valid multi-byte characters for each invalid byte still counts as UTF-8.
 _MIN_VALID_PER_INVALID = 2
 # Most of the files that are not in UTF-8 are in the code page of Western Windows.
 _CODEC_WEIGHTS = {"cp1252": 1.5, "cp1257": 0.6, "cp850": 0.7, "iso8859-2": 0.8}
@@ -74,13 +74,13 @@ _ALPHABET_ENDS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 def decode_html(data: bytes, charset: str | None) -> str:
     """Decode a web page or feed. `charset` is the server's claimed encoding, and may be wrong. Blocking."""
-    # Many servers say Latin-1 of everything, and no other encoding gives valid UTF-8 by chance.
+    # Many servers claim Latin-1 for everything, and no other encoding gives valid UTF-8 by chance.
     for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
         codec = None if name is None else _text_codec(name)
         try:
             if codec is not None:
                 return str(data, codec)
-        # Some codecs make no text of bytes.
+        # Some codecs do not decode bytes to text.
         except (LookupError, ValueError):
             continue
     decoded = decode_non_utf8(data)

@@ -1,5 +1,4 @@
-"""Words as people look for them: names such as C#, and the other ways to write a word (SPEC, Text, The local
-index)."""
+"""Special names such as C#, and alternative spellings of words (SPEC, Text, The local index)."""
 
 from __future__ import annotations
 
@@ -15,17 +14,17 @@ from pkn_protocol.text.analysis import pieces
 from pkn_protocol.text.languages import STOP_WORDS
 
 AMBIGUOUS_WORDS = frozenset({"c", "f", "g", "j", "net"})
-"""Words that are also a part of names such as C# and .NET, which analysis 1 takes for the same."""
+"""Words that are also part of names such as C# and .NET. Analysis 1 confuses them with those names."""
 ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "golang": "Go"}
-"""Words that say the name of something with signs or capitals."""
+"""Spelt-out aliases, mapped to the names with symbols or capitals that they stand for."""
 CASED_NAMES = frozenset({"Go", "R"})
-"""Names that are another word in small letters."""
+"""Names that become a different word in lower case."""
 _GIVEN_NAMES = ("Al", "Don", "Ella", "Will")
 STOP_WORD_NAMES = frozenset(
     {*_GIVEN_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
     - {"A", "AND", "I", "NOT", "OF", "OR", "THE"}
 )
-"""Stop words that name something if they are written so. They are hashed in capitals."""
+"""Stop words that are names if they are capitalised like this. They are hashed in upper case."""
 _DOTNET_PREFIXES = ("ado", "asp", "ml", "vb")
 
 _MAX_COMPOUND_PARTS = 4
@@ -53,26 +52,28 @@ _VOWEL_POINTS = re.compile(
 _LETTER_VARIANTS = str.maketrans(
     "\u0671\u0649\u06cc\u06a9\u0629\u06c1\u06d5", "\u0627\u064a\u064a\u0643\u0647\u0647\u0647"
 )
-"""Letters that keyboards and habits exchange: alef, yeh, kaf and heh."""
+"""Table that unifies letters which keyboards and habits exchange: alef, yeh, kaf and heh."""
 _HEBREW_AND_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
-"""Words of the scripts from Hebrew on. No earlier one has points or digits of its own."""
+"""Matches words in the scripts from Hebrew on. No earlier script has vowel points or its own digits."""
 _DIGIT = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
 _TYPED_UMLAUT = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
 _MIN_UMLAUT_CHARS = 5
-"""Shorter words with such letters are mostly of other languages."""
+"""Shorter words with ae, oe or ue are mostly from languages without umlauts."""
 
 
 class PieceKind(Enum):
+    """The kind of a `Piece`: an ordinary word, a name, or a run of a script without spaces."""
+
     WORD = auto()
     NAME = auto()
     """Hashed as it is: neither stemmed nor a stop word."""
     RUN = auto()
-    """Several words, perhaps, of a script without spaces."""
+    """Characters of a script without spaces, which may be several words."""
 
 
 class Piece(NamedTuple):
-    """A word of a normal text, and where it stands there."""
+    """A word of a normalised text, with its position in that text."""
 
     start: int
     end: int
@@ -81,7 +82,7 @@ class Piece(NamedTuple):
 
 
 def read_pieces(normal: str) -> Iterator[Piece]:
-    """The words, names and emoji of a normal text without white space, in order."""
+    """Yield the words, names and emoji of a normalised text that has no white space, in order."""
     emoji = [] if normal.isascii() else [(*match.span(), match.group()) for match in _EMOJI.finditer(normal)]
     for start, end, unspaced in pieces(normal):
         while emoji and emoji[0][0] < start:
@@ -94,7 +95,7 @@ def read_pieces(normal: str) -> Iterator[Piece]:
 
 
 def _piece_at(normal: str, start: int, end: int) -> Piece:
-    """A word, or the name that it is a part of."""
+    """Return the word at a position, or the name such as C# or .NET that it is part of."""
     word = normal[start:end]
     if word not in AMBIGUOUS_WORDS:
         return Piece(start, end, word, PieceKind.WORD)
@@ -113,7 +114,7 @@ def _piece_at(normal: str, start: int, end: int) -> Piece:
 
 
 def in_run(run: Piece) -> Iterator[Piece]:
-    """What a run is found by: pairs of neighbours, and characters that are words by themselves."""
+    """Yield the search terms of a run without spaces: bigrams, and characters that are words alone."""
     is_single_char = run.end - run.start == 1
     for position, char in enumerate(run.word, run.start):
         if position + 1 < run.end:
@@ -128,12 +129,12 @@ def in_run(run: Piece) -> Iterator[Piece]:
 
 
 def exact_name(word: str) -> str:
-    """What is hashed for a word of `AMBIGUOUS_WORDS` where it names itself."""
+    """Return the string to hash for one of `AMBIGUOUS_WORDS` where it is not part of a name such as C#."""
     return f"{word}="
 
 
 def without_points(word: str) -> str:
-    """A normal word as most readers type it: no vowel points, one form of each letter, ASCII digits."""
+    """Respell a normalised word as usually typed: no vowel points, one form of each letter, ASCII digits."""
     if word.isascii():
         return word
     return normalize("NFC", _HEBREW_AND_LATER_SCRIPTS.sub(_simplify_spelling, normalize("NFD", word)))
@@ -145,7 +146,10 @@ def _simplify_spelling(match: re.Match[str]) -> str:
 
 
 def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator[str]:
-    """The words that separators part, as one: `wifi` of wi-fi. Not where one is elided, as in l'eau."""
+    """Yield each compound word without its separators, such as `wifi` for wi-fi.
+
+    Elisions such as l'eau are skipped.
+    """
     for match in _COMPOUND.finditer(normal):
         parts = _SEPARATOR.split(match.group())
         is_elided = ("'" in match.group() or "’" in match.group()) and not stop_words.isdisjoint(parts)
@@ -154,30 +158,30 @@ def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator
 
 
 def numbers(normal: str) -> Iterator[str]:
-    """Versions, dates and amounts, which separators part: `3.11`, and `1000` of 1,000."""
+    """Yield the versions, dates and amounts that have separators: `3.11`, and `1000` for 1,000."""
     for match in _NUMBERS.finditer(normal):
         number = match.group()
         yield re.sub(r"\D", "", number) if _GROUPED_DIGITS.fullmatch(number) else number
 
 
 def in_camel_case(token: str) -> Iterator[str]:
-    """The words of names such as readConfigFile."""
+    """Yield the words of camel-case names such as readConfigFile, in lower case."""
     for match in _CAMEL_CASE.finditer(token):
         yield from (part.lower() for part in _CAMEL_CASE_PART.findall(match.group()))
 
 
 def cased_names(token: str) -> Iterator[str]:
-    """The names in a token that only capitals tell."""
+    """Yield the `CASED_NAMES` in a token, which only their capitals distinguish from ordinary words."""
     yield from (word for word in _LETTERS.findall(token) if word in CASED_NAMES)
 
 
 def stop_word_names(token: str) -> list[str]:
-    """List the `STOP_WORD_NAMES` of a token in small letters."""
+    """List the `STOP_WORD_NAMES` in a token, in lower case."""
     return [word.lower() for word in _LETTERS.findall(_NEGATION.sub("", token)) if word in STOP_WORD_NAMES]
 
 
 def umlauts(word: str) -> Iterator[str]:
-    """A word with umlauts as it is typed without them, and the other way round."""
+    """Yield a word's other spelling, if any: ä as ae, or ae as a, and likewise for ö and ü."""
     if not word.isascii():
         typed = word.translate(_UMLAUTS)
         if typed != word:

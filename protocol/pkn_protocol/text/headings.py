@@ -12,11 +12,14 @@ HEADING_WEIGHT = 0.3
 _HEADING_KEY_MASK = 0x696969
 """An arbitrary mask that separates the stems of headings from the same stems in texts."""
 _FREQUENCY_BY_LENGTH = {1: 8, 2: 3, 3: 2}
-"""By the number of a heading's stems. A word says most about a section if it is the whole heading."""
+"""The term frequency that a heading's word gets, by the number of stems in the heading.
+
+A word says most about a section if it is the entire heading.
+"""
 _MAX_HEADING_CHARS = 300
 _FRONT_MATTER = re.compile(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
-# The scanner of blocks would cost a newcomer a fifth more. `test_one_reading.py` holds these rules to the
-# renderer's. They miss headings within lists and quotes.
+# Using the block scanner would cost a newcomer a fifth more. `test_one_reading.py` checks these rules against
+# the renderer's. They miss headings within lists and quotes.
 _LIST_MARKER = r"(?:[-*+:]|\d{1,9}[.)]) ++"
 _HEADING_OR_FENCE = re.compile(
     rf"\n(?:(?P<margin> {{0,3}}+(?>{_LIST_MARKER})*+)"
@@ -33,7 +36,7 @@ _SETEXT_HEADING_START = re.compile(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^
 
 
 def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
-    """Yield the start, the end and the words of each heading outside fenced code."""
+    """Yield the start, the end and the text of each heading outside fenced code."""
     front_matter, padded_text = _FRONT_MATTER.match(text), f"\n{text}"
     position = front_matter.end() if front_matter else 0
     list_items, list_item = _LIST_ITEM.finditer(padded_text), None
@@ -62,7 +65,7 @@ def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
 
 
 def _find_code_end(opening: re.Match[str], margin: int) -> int:
-    """Find the end of fenced code: its closing line, or the end of a list item whose text has `margin`."""
+    """Find the end of fenced code: its closing fence, or the end of the list item indented by `margin`."""
     indent = len(opening["margin"])
     margin = indent if opening["margin"].strip() else margin if margin <= indent else 0
     for line in (_CLOSING_FENCE_OR_LINE if margin else _CLOSING_FENCE).finditer(
@@ -82,12 +85,12 @@ def _is_in_conflict(text: str, position: int) -> bool:
 
 
 def heading_keys(stems: Iterable[int]) -> frozenset[int]:
-    """Return the keys under which the index has these stems where they stand in a heading."""
+    """Return the index keys for occurrences of these stems in headings."""
     return frozenset(stem ^ _HEADING_KEY_MASK for stem in stems)
 
 
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
-    """Map the keys of some headings' stems to the frequency that their shortest heading gives them.
+    """Map the index key of each stem in the headings to the frequency that its shortest heading gives.
 
     Stems of a short `title` count as much as any heading, and those of a long one once if a heading has them.
     Otherwise the headings of "Security policy" would lift it above the page "Security".

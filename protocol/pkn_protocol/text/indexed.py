@@ -1,4 +1,4 @@
-"""The stems and words of a whole text, as the local index takes them."""
+"""The stems and words of a complete text, prepared for the local search index."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ from pkn_protocol.values import value_class
 
 @value_class
 class IndexedText(Sketch):
-    """All stems of a text for the local index: a sketch of any size. `words` has its `listed_words`, one a
-    line. `title` has `both_stems` of the item's title, if they were made with the others. `headings` has
-    the classes of the `heading_keys`."""
+    """All that the local index stores about a text: a sketch without a size limit, and more.
+
+    `words` has the text's `listed_words`, one per line. `title` has `both_stems` of the item's title, if they
+    were computed with the others. `headings` has the frequency classes of the `heading_keys`.
+    """
 
     vector: TermVector
     words: str = ""
@@ -29,7 +31,7 @@ class IndexedText(Sketch):
 
 
 def stems_for_index(stems: TextStems, words: Collection[str], title: BothStems | None = None) -> IndexedText:
-    """Count the stems of `whole_stems`. Those of analysis 1 say how long the text is."""
+    """Build an `IndexedText` by counting a text's `whole_stems`. Its length is that of analysis 1."""
     sketch = sketch_of_counts(Counter(stems.whole).items(), len(stems.analysed))
     return IndexedText(
         sketch.analyser, sketch.length, sketch.classes, term_vector(stems), "\n".join(words), title

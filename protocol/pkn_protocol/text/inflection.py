@@ -1,4 +1,4 @@
-"""Word forms in the languages that analysis 1 does not stem (SPEC, Text, The local index)."""
+"""Stemming for the local index in languages that analysis 1 does not stem (SPEC, Text, The local index)."""
 
 from __future__ import annotations
 
@@ -50,19 +50,19 @@ LOCAL_STEMMERS = {
 
 
 def read_as(lang: str) -> str:
-    """Return the language in which the local index reads a tag's texts."""
+    """Return the language in which the local index analyses texts that have this language tag."""
     return subtag if (subtag := primary(lang)) in LOCAL_STEMMERS else analysed_as(lang)
 
 
 def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
-    """Return the stems that the local index may have for a normal word."""
+    """Return the stem hashes that the local index may have for a normalised word."""
     stemmed_langs = LOCAL_STEMMERS.keys() & map(primary, langs)
     return query_stems(word, langs).union(LocalStemmer(lang).stem_of(word) for lang in stemmed_langs)
 
 
 @word_cache(maxsize=1024)
 def unhashed_stems(word: str, lang: str) -> frozenset[str]:
-    """Return a normal word and its stem in a language as letters, which cannot collide as hashes do."""
+    """Return a normalised word and its stem in a language as strings, which cannot collide as hashes do."""
     forms = {word[:WORD_CHARS], without_points(word[:WORD_CHARS])}
     if algorithm := STEMMERS.get(primary(lang)) or LOCAL_STEMMERS.get(primary(lang)):
         forms |= set(map(stemmer(algorithm), forms))
@@ -77,11 +77,14 @@ class LocalStemmer:
         self._stem_word = stemmer(self._algorithm)
 
     def stem_of(self, word: str) -> int:
-        """Hash a normal word's stem."""
+        """Return the hash of a normalised word's stem."""
         return self._hash_stem(self._stem_word(word[:WORD_CHARS]) or word)
 
     def asked_by(self, word: str) -> tuple[int, int]:
-        """Hash a question's word also as it is. It is often the stem of its other forms."""
+        """Return the hashes to search for a query's word: of its stem, and of the unstemmed word.
+
+        The word itself is often the stem of its other forms.
+        """
         return self.stem_of(word), self._hash_stem(word)
 
     def _hash_stem(self, stem: str) -> int:

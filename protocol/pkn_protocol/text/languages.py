@@ -19,7 +19,7 @@ STEMMERS = {"de": "german", "en": "english", "es": "spanish", "fr": "french", "r
 LANGUAGES = tuple(sorted(STEMMERS))
 """The languages with stemmer and stop words."""
 UNSTEMMED = ""
-"""What every other language is to analysis: all of them are treated alike."""
+"""The code under which the analysis treats all other languages alike."""
 
 # Frequent words of languages without a stemmer, so that they are not taken for a neighbour. Used by the guess
 # alone; no analysis depends on them.
@@ -37,8 +37,8 @@ _OTHER_FREQUENT_WORDS = {
     "tr": "ve bir bu için ile da de çok daha gibi olarak ne ama kadar olan en sonra var değil o her ki mi",
 }
 
-# Scripts that speak for one language: first and last code point. The Cyrillic letters with a language of
-# their own come before the rest of the script.
+# Scripts that indicate one language: first and last code point. The Cyrillic letters with a language of their
+# own come before the rest of the script.
 _SCRIPT_RANGES = sorted(
     (
         (0x0370, 0x03FF, "el"),
@@ -73,42 +73,41 @@ _SCRIPT_RANGES = sorted(
 )
 _SCRIPT_STARTS = [first for first, _, _ in _SCRIPT_RANGES]
 _SAMPLE_CHARS = 300
-"""As much of a text's beginning and of its middle is read for the guess: a hundred words together."""
+"""Characters sampled from a text's beginning, and again from its middle: a hundred words together."""
 _SCRIPT_SHARE_DIVISOR = 3
-"""A script decides when it has at least one in so many letters."""
+"""A script decides the language if at least one letter in this many belongs to it."""
 _OWN_LETTERS_DIVISOR = 50
-"""A language's own letters decide when they are at least one in so many of the script's."""
+"""A language's own letters decide if they are at least one in this many of the script's letters."""
 _MIN_WORDS = 3
-"""Fewer words are as often names, or of another language than the note that will grow from them."""
+"""Fewer words are often names, or in another language than the note that will grow from them."""
 _FREQUENT_WORD_SCORE = 6
-"""What a frequent word says for its language, in the figures of `letters`."""
+"""The score that a frequent word adds to its language, on the scale of the module `letters`."""
 _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
 _FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
 _CODE = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD = re.compile(r"[^\W\d_]+")
 _PACKED_SCORES = Struct(f"<{len(LATIN_LANGUAGES)}H")
-"""The figures of all languages, a lane of 16 bits each."""
+"""The scores of all languages packed together, with 16 bits for each."""
 _NON_LETTERS_TO_SPACES = {code: " " for code in range(128) if not chr(code).isalpha()}
-"""Leaves the words of an ASCII text, which is quicker than to look for them."""
+"""Table that leaves only the words of an ASCII text, which is quicker than searching for them."""
 
 
 def primary(lang: str) -> str:
-    """The primary subtag of a language tag (RFC 5646): `de` of `de-CH`."""
+    """Return the primary subtag of a language tag (RFC 5646): `de` for `de-CH`."""
     return lang.partition("-")[0].lower()
 
 
 def analysed_as(lang: str) -> str:
-    """The language whose stemmer and stop words serve for a tag: one of LANGUAGES, or UNSTEMMED."""
+    """Return the language whose stemmer and stop words serve for a tag: one of LANGUAGES, or UNSTEMMED."""
     subtag = primary(lang)
     return subtag if subtag in STEMMERS else UNSTEMMED
 
 
 def guess_language(text: str, default: str) -> str:
-    """The language of a text: by its script where that decides, else by its words and their letters, else
-    `default`.
+    """Guess a text's language by its script, or else by its words and letters. Fall back on `default`.
 
-    A hint for the writer's own machine; what counts on the wire is the record's `lang`.
+    The guess is a hint for the writer's own machine. On the wire, only the record's `lang` counts.
     """
     prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
     sample = prose
@@ -148,7 +147,7 @@ def _guess_by_script(text: str) -> str | None:
 
 
 def _guess_by_words(text: str, default: str) -> str | None:
-    """The language of a text in Latin script, by its frequent words and by the letters of all."""
+    """Guess the language of a text in Latin script, by its frequent words and its letter trigrams."""
     raw_words = set(text.translate(_NON_LETTERS_TO_SPACES).split() if text.isascii() else _WORD.findall(text))
     if not text.isupper():
         # Abbreviations are words of some other language: AI, TODO, US.
@@ -166,13 +165,13 @@ def _guess_by_words(text: str, default: str) -> str | None:
 
 @word_cache(maxsize=16_384)
 def _word_scores(word: str) -> int:
-    """What a word says for each language, in lanes."""
+    """Return a word's scores for all languages, packed into one integer."""
     return _frequent_word_scores().get(word, 0) + sum(map(table().get, triples(word), repeat(0)))
 
 
 @lru_cache(maxsize=1)
 def _frequent_word_scores() -> dict[str, int]:
-    """Words to what they say for each language, in lanes."""
+    """Map each frequent word to its scores for all languages, packed into one integer."""
     scores: dict[str, int] = {}
     stop_words = {lang: " ".join(words) for lang, words in STOP_WORDS.items() if lang in LATIN_LANGUAGES}
     for lang, words in (stop_words | _OTHER_FREQUENT_WORDS).items():

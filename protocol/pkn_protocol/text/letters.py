@@ -1,9 +1,8 @@
-"""How frequent three letters in succession are in languages of the Latin script, for the guess at a text's
-language.
+"""Frequencies of letter trigrams in the languages of the Latin script, for guessing a text's language.
 
-`python -m tests.protocol.text.make_letters` prints the table. An entry is three letters, of which `_` is the
-begin or end of a word, and a digit for each language: how many times the share of these letters doubles above
-the least that counts. No analysis depends on it.
+`python -m tests.protocol.text.make_letters` prints the table. An entry is three letters, where `_` is the
+start or end of a word, and one digit for each language. The digit says how many times the trigram's share
+doubles above the smallest share that counts. No text analysis depends on the table.
 """
 
 from __future__ import annotations
@@ -11,11 +10,11 @@ from __future__ import annotations
 from functools import lru_cache
 
 LANE_BITS = 16
-"""Each language has a lane of one large number, so that the figures of all are added at once."""
+"""Width of each language's bit field ("lane") in one large integer, so that all scores add at once."""
 
 
 def triples(word: str) -> list[str]:
-    """The letters of a word in small letters, three by three, its borders included."""
+    """Return the trigrams of a lower-case word, with `_` marking its start and end."""
     padded = f"_{word}_"
     return [padded[start : start + 3] for start in range(len(padded) - 2)]
 
@@ -426,14 +425,14 @@ _TRIGRAM_TABLE = (
 
 
 def lane(lang: str, value: int) -> int:
-    """A figure in the lane of a language."""
+    """Shift a score into the bit field of a language."""
     return value << LANE_BITS * LATIN_LANGUAGES.index(lang)
 
 
 @lru_cache(maxsize=1)
 def table() -> dict[str, int]:
-    """Three letters to the figures of all languages in their lanes."""
-    # In UTF-16 a digit takes a lane, and is its value above that of a zero.
+    """Map each trigram to the scores of all languages, packed into one integer."""
+    # In UTF-16 each digit fills one lane, and its code minus the code of "0" is its value.
     zeros = _pack_digits("0" * len(LATIN_LANGUAGES))
     return {entry[:3]: _pack_digits(entry[3:]) - zeros for entry in _TRIGRAM_TABLE.split()}
 

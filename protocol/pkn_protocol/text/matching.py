@@ -9,7 +9,10 @@ from itertools import accumulate
 from pkn_protocol.aliases import add_aliases
 
 MAX_STEPS = 10_000_000
-"""Pairs of equal lines that one comparison looks at: some seconds. Texts that people write need thousands."""
+"""Limit on the pairs of equal lines that one comparison examines, which take some seconds.
+
+Texts that people write need only thousands.
+"""
 
 
 class TooDifferent(ValueError):
@@ -41,7 +44,7 @@ class LineMatcher(SequenceMatcher[str]):
 
 
 def lines_of(text: str) -> list[str]:
-    """The lines of a text without their ends; those of Windows count as any other."""
+    """Split a text into lines without their endings. Windows line endings count like any other."""
     return text.replace("\r\n", "\n").split("\n")
 
 

@@ -1,6 +1,7 @@
-"""Three-way merge: what two people made of one text, in one text.
+"""Three-way merge of two edited versions of a text.
 
-A change that one side made is taken. Where both changed the same place, both wordings stay between marks.
+A change that one side made is taken. Where both changed the same place, both wordings stay between conflict
+markers.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _Value = TypeVar("_Value")
 
 @value_class
 class MergedText:
-    """`conflicts`: how many places have marks."""
+    """The result of a merge: the text, and the number of conflicts that are marked in it."""
 
     text: str
     conflicts: int = 0
@@ -34,9 +35,9 @@ class MergedText:
 def merge_texts(
     base: str | None, one: str, other: str, names: tuple[str, str] = ("one version", "the other")
 ) -> MergedText:
-    """Merge two texts that were both written from `base`; `names` stand at the marks.
+    """Merge two texts that were both written from `base`. `names` label the conflict markers.
 
-    Without a base nothing says who changed a line, so every difference gets marks.
+    Without a base it is unknown who changed a line, so every difference becomes a conflict.
 
     Raises:
         TooDifferent: comparing them would take too long.
@@ -54,7 +55,7 @@ def merge_texts(
 
 
 def count_conflicts(text: str) -> int:
-    """Count the places of a text that have two wordings between marks without names."""
+    """Count the conflicts in a text whose markers carry no names."""
     return len(find_conflicts(split_lines(text))) if BEGIN_MARKER in text else 0
 
 
@@ -68,9 +69,10 @@ def merge_cleanly(base: str, one: str, other: str) -> str | None:
 
 
 def merge_bases(base: str | None, one: str, other: str) -> str:
-    """Merge two texts that a third was merged from, to serve as the base of a further merge.
+    """Merge two common ancestors into the base for a further merge.
 
-    Where they conflict, the result has a line of its own: both sides have changed it, whatever they say.
+    A conflict becomes a placeholder line that no version has. So both sides count as having changed it,
+    whatever they say.
     """
     lines: list[str] = []
     for part in _merge_chunks(base, one, other):
@@ -79,13 +81,16 @@ def merge_bases(base: str | None, one: str, other: str) -> str:
 
 
 def marks_left(text: str, sources: Sequence[str]) -> int:
-    """Count the marks of conflicts in a text, but for lines that a version it was merged from has."""
+    """Count the conflict markers in a text, except for those that one of its `sources` already had."""
     known = {mark for source in sources for mark in _CONFLICT_MARKER.findall(source)}
     return sum(mark not in known for mark in _CONFLICT_MARKER.findall(text))
 
 
 def merge_values(base: _Value | None, values: Sequence[_Value]) -> tuple[_Value, bool]:
-    """Merge one field of several versions, oldest first; and whether they disagree; the newest counts."""
+    """Merge one field of several versions, given oldest first. The newest changed value wins.
+
+    Return that value, and whether the changed values disagree.
+    """
     changed = [value for value in values if value != base]
     if not changed:
         return values[-1], False
@@ -93,7 +98,7 @@ def merge_values(base: _Value | None, values: Sequence[_Value]) -> tuple[_Value,
 
 
 def merge_tags(base: Sequence[str], versions: Sequence[Sequence[str]]) -> tuple[str, ...]:
-    """Merge the tags of several versions: a tag that one of them added is in, one that it removed is out."""
+    """Merge the tags of several versions. Tags that any version added stay, and removed tags go."""
     all_tags = dict.fromkeys(tag for tags in versions for tag in tags)
     return tuple(tag for tag in all_tags if tag not in base or all(tag in tags for tags in versions))
 
@@ -136,7 +141,7 @@ def _find_duplicated_lines(parts: Iterable[Sequence[str] | Conflict], *texts: st
 
 
 def _remove_lines(text: str, unwanted: set[str]) -> str:
-    """Take lines out of a text. A paragraph that goes takes its blank line along."""
+    """Remove lines from a text. A removed paragraph takes its blank line with it."""
     remaining: list[str] = []
     follows_removed = False
     for line in lines_of(text):
@@ -147,8 +152,10 @@ def _remove_lines(text: str, unwanted: set[str]) -> str:
 
 
 def _merge_by_sentences(conflict: Conflict) -> list[str] | None:
-    """Merge lines that both sides changed by their sentences: a paragraph is often one line. None where both
-    changed the same or neighbouring ones."""
+    """Try to merge a conflict sentence by sentence, since a paragraph is often one line.
+
+    Return None if both sides changed the same or adjacent sentences.
+    """
     sides = (conflict.base, conflict.one, conflict.other)
     sentences: list[str] = []
     for chunk in diff3(*(_SENTENCE_BOUNDARY.split("\n".join(lines)) for lines in sides)):

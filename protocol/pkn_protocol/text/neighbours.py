@@ -15,7 +15,7 @@ _Span = tuple[int, int]
 
 
 def merge_neighbours(conflict: Conflict) -> list[str] | None:
-    """Merge a chunk in which no line was changed by both sides; None for any other.
+    """Resolve a conflict in which no line was changed by both sides. Return None for any other conflict.
 
     Raises:
         TooDifferent: comparing the sides would take too long.
@@ -49,7 +49,7 @@ def _line_changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, 
 
 
 def _join_insertions(left: list[str], right: list[str]) -> list[str]:
-    """Join two insertions. An entry of a list or table that both have stands once."""
+    """Join two insertions at the same position. A list item or table row that both have appears once."""
     left_entries, right_entries = _split_entries(left), _split_entries(right)
     if not left_entries or not right_entries:
         left_text, right_text = ("\n".join(["", *lines, ""]) for lines in (left, right))
@@ -61,7 +61,10 @@ def _join_insertions(left: list[str], right: list[str]) -> list[str]:
 
 
 def _split_entries(lines: list[str]) -> list[str] | None:
-    """Group lines into entries, each with its indented and blank lines; None if there is other text."""
+    """Group lines into list items or table rows, with their indented and blank lines.
+
+    Return None if there is any other text.
+    """
     entries: list[list[str]] = []
     leading_blanks: list[str] = []
     depth = 0

@@ -1,4 +1,4 @@
-"""The normal form of a text, and which part of the text each of its code points comes from (SPEC, Text)."""
+"""Normalisation of text, with the origin of each resulting code point in the source (SPEC, Text)."""
 
 from __future__ import annotations
 
@@ -16,20 +16,24 @@ _INVISIBLE = re.compile(
     "[\u00ad\u034f\u061c\u180b-\u180d\u180f\u200c-\u200f\u2060\ufe00-\ufe0f\ufeff\U000e0100-\U000e01ef]+"
 )
 _COMBINING_ACCENTS = re.compile("[\u0300-\u036f]+")
-# What NFD does not take apart, though it is typed without its stroke or as two letters.
+# Letters that NFD does not decompose, though people type them without the stroke or as two letters.
 _PLAIN_LETTERS = str.maketrans(
     {"æ": "ae", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ø": "o", "œ": "oe", "ŧ": "t"}
 )
 MAX_COMBINING_MARKS = 32
-"""Marks in succession that count; normal forms sort them, in quadratic time. Real text has fewer than ten."""
+"""Limit on consecutive combining marks, which normalisation sorts in quadratic time.
+
+Real text has fewer than ten.
+"""
 _HALFWIDTH_MARKS = "\uff9e\uff9f"
 _JOINING_JAMO = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
 
 
 def normal_form(text: str) -> str:
-    """Without what is invisible, unassigned code points as spaces, NFKC, folded, without loose accents.
+    """Normalise a text for searching: NFKC, case-folded, without invisible characters or loose accents.
 
-    The normal form of a text is that of its parts between white space: nothing composes across it.
+    Unassigned code points become spaces. Nothing composes across white space, so the parts between white
+    space can be normalised separately.
     """
     if text.isascii():
         return text.lower()
@@ -50,14 +54,14 @@ def _limit_combining_marks(text: str) -> str:
 
 
 def without_accents(word: str) -> str:
-    """A stem without U+0300 to U+036F in its canonical decomposition, in plain letters."""
+    """Strip a word of its accents (U+0300 to U+036F after NFD), and make letters such as ø plain."""
     if word.isascii():
         return word
     return normalize("NFC", _COMBINING_ACCENTS.sub("", normalize("NFD", word)).translate(_PLAIN_LETTERS))
 
 
 def normal_form_with_places(text: str) -> tuple[str, list[int], list[int]]:
-    """The normal form, and for each of its code points where its origin in `text` starts and ends."""
+    """Return a text's normal form, and the start and end in `text` of each resulting code point."""
     if text.isascii():
         return text.lower(), list(range(len(text))), list(range(1, len(text) + 1))
     parts: list[str] = []
@@ -89,7 +93,7 @@ def _independent_parts(text: str) -> Iterator[tuple[int, int]]:
 
 @lru_cache(maxsize=4096)
 def _joins_previous(char: str) -> bool:
-    """Whether a code point may change, or be changed by, the one before it."""
+    """Tell whether a code point may change, or be changed by, the one before it."""
     if char.isascii():
         return False
     if _INVISIBLE.match(char) or _JOINING_JAMO.match(char):

@@ -1,7 +1,7 @@
-"""The division of a text into passages, so that a search reads a few sentences of it (SPEC, On disk).
+"""Splitting of a text into passages, so that a search reads only a few sentences of it (SPEC, On disk).
 
-A passage is a heading, or about two sentences below one. Each begins where a token does.
-Its words are hashed as readers see them, and also as they are written if that differs.
+A passage is a heading, or about two sentences below one. Each begins at the start of a token. Its words are
+hashed as they are rendered, and also as the source has them if that differs.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ _PASSAGE_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[
 """The end of a sentence, a paragraph, a list item or a row."""
 _SPACE = re.compile(r"\s+")
 _REST_OF_MARKUP = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
-"""A link, tag or comment stays in one passage."""
+"""Matches the rest of a link, tag or comment, which must stay in one passage."""
 _CLAUSE_END = re.compile("[、。，：；（）]")
 _CONTEXT_BYTES = 8 * HASH_BYTES
-"""A phrase in the written words may reach this far into a passage without markup."""
+"""How far a phrase in the source text may reach into an adjacent passage that has no markup."""
 
 
 class PassageStarts(NamedTuple):
-    """The start of each passage, and the end of the last one.
+    """Parallel arrays with the start offsets of each passage, and the end of the last one.
 
-    `tokens` and `stems` count in the term vector, `words` and `source_words` in the word hashes. `headings`
-    has 0 for a passage of text, and n for the nth heading with the same words.
+    `tokens` and `stems` are offsets in the term vector, `words` and `source_words` in the word hashes.
+    `headings` has 0 for a passage of text, and n for the nth heading with the same words.
     """
 
     chars: NDArray[np.intp]
@@ -47,7 +47,11 @@ class PassageStarts(NamedTuple):
 
 
 class PassageIndex(NamedTuple):
-    """Packed `PassageStarts`, and the `word_hashes` of the passages as seen, as written, and of the title."""
+    """The stored index of a text's passages.
+
+    `starts` has the packed `PassageStarts`. `words` has the `word_hashes` of the rendered passages, of their
+    source, and of the title.
+    """
 
     starts: bytes
     words: bytes
@@ -57,7 +61,7 @@ class PassageIndex(NamedTuple):
         return PassageStarts(*numbers.reshape(len(PassageStarts._fields), -1))
 
     def find(self, hashes: bytes, starts: PassageStarts) -> Iterator[tuple[int, int]]:
-        """Yield the first and the last passage of each place that has some word hashes in a row."""
+        """Yield the first and the last passage of each occurrence of a sequence of word hashes."""
         for word_starts in (starts.words, starts.source_words):
             position, end = HASH_BYTES * word_starts.item(0), HASH_BYTES * word_starts.item(-1)
             while (position := self.words.find(hashes, position, end)) >= 0:
@@ -70,10 +74,11 @@ class PassageIndex(NamedTuple):
 
 
 class DividedText(NamedTuple):
-    """A text's passages, and the stems of each heading.
+    """The result of `index_passages`: a text's passages, and the stems of each heading.
 
-    `stems` include those of the `rendered_tokens` tokens, which
-    only readers see, such as CO2 of `CO<sub>2</sub>`."""
+    `stems` include those of the `rendered_tokens`, which only the rendered text has, such as CO2 for
+    `CO<sub>2</sub>`.
+    """
 
     passages: PassageIndex
     headings: list[set[int]]
@@ -90,9 +95,9 @@ def index_passages(
     excerpt: str,
     strip_markup: Callable[[str], str] | None,
 ) -> DividedText:
-    """Divide a text. `stems` are those of the title and the text.
+    """Split a text into passages, and index them.
 
-    `strip_markup` strips a passage of Markdown.
+    `stems` are those of the title and the text. `strip_markup` turns a passage of Markdown into plain text.
     """
     begin = len(text) - len(without_title_heading(text, title))
     token_offset = len(title.split()) + len(text[:begin].split())
@@ -153,11 +158,12 @@ def index_passages(
 
 
 def _rendered_only_tokens(plain: str, source: str) -> str:
+    """Return the tokens that a rendered passage has and its source does not, joined by spaces."""
     if not plain.isascii():
         # A Chinese paragraph is one token, and reading it again is costly.
         plain, source = _CLAUSE_END.sub(" ", plain), _CLAUSE_END.sub(" ", source)
     if new_tokens := set(plain.split()).difference(source.split()):
-        # Most have only lost the marks around them.
+        # Most new tokens have only lost the markup around them.
         bare_tokens = source.replace("`", " ").replace("*", " ").replace("[", " ").replace("]", " ").split()
         new_tokens = {
             token.lstrip("(").rstrip("),.:;") for token in new_tokens.difference(bare_tokens)
@@ -166,7 +172,7 @@ def _rendered_only_tokens(plain: str, source: str) -> str:
 
 
 def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[bytes]) -> list[bytes]:
-    """Keep the hashes of the passages that readers see otherwise, and the edges of their neighbours."""
+    """Keep the source hashes only of passages that render differently, and the edges of their neighbours."""
     differs = [*map(bytes.__ne__, source_hashes, rendered_hashes), False]
     return [
         passage_hashes
@@ -184,7 +190,7 @@ def without_title_heading(text: str, title: str) -> str:
 
 
 def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:
-    """Yield the start and the end of each passage from `position` on, with its words if it is a heading."""
+    """Yield each passage from `position` on as its start, its end, and its text if it is a heading."""
     page_breaks = (
         (page_break.end(), page_break.end(), "") for page_break in re.finditer(f"{PAGE_BREAK}+", text)
     )

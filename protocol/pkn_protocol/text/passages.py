@@ -1,6 +1,7 @@
-"""Quotes of a text's passages, and their places after edits (SPEC, Records, Quotes).
+"""Quoting of a text's passages, and finding them again after edits (SPEC, Records, Quotes).
 
-A quote that lands on another sentence is worse than one that is lost. So each rule gives up in doubt.
+A quote that lands on another sentence is worse than one that is lost. So each rule gives up when in doubt. A
+quote's "twins" are the other occurrences of the same words.
 """
 
 from __future__ import annotations
@@ -21,21 +22,24 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.model import Quote, QuoteOccurrence
 
 _MIN_DISTINCTIVE_BYTES = 32
-"""Less text than this may well stand in an unrelated sentence."""
+"""Less text than this may well occur in an unrelated sentence."""
 _MARGIN_BYTES = 8
-"""A place must be this much more like the quote than its twins were. Less may be chance."""
+"""An occurrence must share this much more context with a quote than its twins did. Less may be chance."""
 _COINCIDENCE_BYTES = 4
-"""Any two contexts may share less."""
+"""Any two contexts may share fewer bytes than this by chance."""
 _MAX_OCCURRENCES = 1000
 _ANCHOR_CHARS = 10
-"""Of the context that shows where a reworded passage may be."""
+"""Length of the pieces of context that are searched for, to locate a reworded passage."""
 _MAX_WINDOWS = 3
 _MAX_WORD_PAIRS = 20_000
-"""Pairs of equal words in one comparison. Quotes and texts come from peers."""
+"""Limit on the pairs of equal words in one comparison, since quotes and texts come from peers."""
 _MIN_UNCHANGED_SHARE = 0.6
-"""Of a passage, and of its sentence."""
+"""The share of a passage, and of its sentence, that must be unchanged for a match."""
 _MIN_CONTEXT_SHARE = 0.8
-"""Of the context on each side of a reworded passage. Entries of a list are often much alike."""
+"""The share of the context that must match on each side of a reworded passage.
+
+Entries of a list are often much alike.
+"""
 UNSPACED_RANGES = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
 _TOKEN = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
@@ -43,7 +47,7 @@ _TWO_LETTERS = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]{{2}}")
 
 
 class Span(NamedTuple):
-    """Offsets in `QuotableText.text`."""
+    """A range of offsets in `QuotableText.text`."""
 
     begin: int
     end: int
@@ -54,7 +58,10 @@ def remove_whitespace(text: str) -> str:
 
 
 class QuotableText:
-    """The words of a text as its reader sees them. Line feeds part its blocks."""
+    """A text as its reader sees it, in which passages can be quoted and quotes found again.
+
+    Line feeds separate its blocks.
+    """
 
     def __init__(self, text: str) -> None:
         words = text.split()
@@ -63,7 +70,7 @@ class QuotableText:
         self._word_starts = [0, *accumulate(map(len, words))]
 
     def occurrences(self, selection: str, before: str = "", after: str = "") -> list[Span]:
-        """Find words that a user typed or selected. Of several places, those that fit the context remain."""
+        """Find words that a user typed or selected. Keep the occurrences that fit the context best."""
         spans = self._find_exact(Quote(selection, before, after))
         if before or after:
             before, after = remove_whitespace(before), remove_whitespace(after)
@@ -74,7 +81,7 @@ class QuotableText:
         return [span for span in spans if not any(map(self._is_within_word, span))] or spans
 
     def quote(self, span: Span) -> Quote:
-        """Describe a passage. One that is too long is cut."""
+        """Build the quote of a passage, with its context. A passage that is too long is truncated."""
         exact = _truncate_utf8(self.text[span.begin : span.end], limits.MAX_QUOTE_BYTES).rstrip()
         span = Span(span.begin, span.begin + len(exact))
         before, after = self._context_of(span)
@@ -90,11 +97,11 @@ class QuotableText:
         return Quote(exact, before, after, QuoteOccurrence(index, max(len(spans), index + 1), likeness))
 
     def find(self, quote: Quote) -> Span | None:
-        """Find the passage that a quote means, also if it was moved or reworded. None: it is gone."""
+        """Find a quote's passage, even if it was moved or reworded. Return None if it is gone."""
         return self._find_unchanged(quote) or self._find_reworded(quote)
 
     def to_compact_span(self, span: Span) -> Span:
-        """Convert offsets to those in the text without its spaces."""
+        """Convert a span to offsets in the text with all white space removed."""
         return Span(
             *(offset - self.text.count(" ", 0, offset) - self.text.count("\n", 0, offset) for offset in span)
         )
@@ -135,13 +142,13 @@ class QuotableText:
         )
 
     def _find_in_similar_sentences(self, quote: Quote) -> dict[Span, float]:
-        """Find the quote's words wherever they stand in a sentence like its own."""
+        """Map each occurrence of a quote in a sentence like its own to the overlap of the sentences."""
         quote_words = Counter(_sentence_words(quote))
         overlaps = {span: self._sentence_overlap(quote_words, span) for span in self._find_exact(quote)}
         return {span: overlap for span, overlap in overlaps.items() if overlap >= _MIN_UNCHANGED_SHARE}
 
     def _sentence_overlap(self, sentence: Counter[str], span: Span) -> float:
-        """Return the share of a sentence's words that stand around a place."""
+        """Return the share of a sentence's words that occur in the sentence around a span."""
         span_words = Counter(self._sentence_at(span))
         # A sentence may grow, but a few words within a long one are something else.
         return (sentence & span_words).total() / max(sentence.total(), span_words.total() / 2, 1)
@@ -160,7 +167,7 @@ class QuotableText:
         if not has_words or (quote.twins is not None and quote.twins.likeness > _MIN_DISTINCTIVE_BYTES):
             return None
         quote_words, spans = Counter(_sentence_words(quote)), self._find_exact(quote)
-        # Lines may be added around words that stand nowhere else, and whose sentence has lost nothing.
+        # Lines may be added around words that occur nowhere else, and whose sentence has lost nothing.
         is_single = quote.twins is None and len(spans) == 1 and quote_words.total() > 1
         intact = spans[0] if is_single and quote_words <= Counter(self._sentence_at(spans[0])) else None
         candidates = {
@@ -174,13 +181,13 @@ class QuotableText:
         ]
         if len(matches) != 1:
             return None
-        # The very words may be those of a twin. If they stand elsewhere, the passage may have moved there.
+        # The exact words may be those of a twin. If they occur elsewhere, the passage may have moved there.
         if matches[0] in spans:
             return None if quote.twins or len(self._find_in_similar_sentences(quote)) > 1 else matches[0]
         return None if spans and not quote.twins else matches[0]
 
     def _candidate_windows(self, quote: Quote) -> Iterator[Span]:
-        """Yield the parts of the text around pieces of the context that occur once."""
+        """Yield the regions of the text around those pieces of a quote's context that occur only once."""
         radius, windows = 2 * len(quote.before + quote.exact + quote.after), list[Span]()
         for side in (remove_whitespace(quote.before), remove_whitespace(quote.after)):
             for start in range(0, len(side) - _ANCHOR_CHARS + 1, _ANCHOR_CHARS):
@@ -197,6 +204,7 @@ class QuotableText:
                     yield Span(max(offset - radius, 0), offset + radius)
 
     def _align_in_window(self, quote: Quote, window: Span, intact: Span | None) -> Span | None:
+        """Align a quote and its context with the words in a window. Return its span if enough matches."""
         old_text, new_tokens = (
             quote.before + quote.exact + quote.after,
             list(_TOKEN.finditer(self.text, *window)),
@@ -237,7 +245,7 @@ class QuotableText:
         return span if is_mostly_unchanged or span == intact else None
 
     def _find_exact(self, quote: Quote) -> list[Span]:
-        """Find the very words of a quote. Very common ones count only within their nearest context."""
+        """Find a quote's exact words. Very common words count only together with their nearest context."""
         words = remove_whitespace(quote.exact)
         if len(offsets := _find_offsets(self._compact_text, words)) == _MAX_OCCURRENCES:
             before, after = (
@@ -268,13 +276,13 @@ class QuotableText:
         return offset > 0 and _TWO_LETTERS.match(self.text, offset - 1) is not None
 
     def _context_score(self, span: Span, before: str, after: str) -> int:
-        """Count the bytes of a squeezed context that stand next to a place."""
+        """Count the bytes of context that match next to a span. The context must have no white space."""
         above = remove_whitespace(self.text[max(span.begin - 2 * len(before), 0) : span.begin])
         below = remove_whitespace(self.text[span.end : span.end + 2 * len(after)])
         return _common_prefix_bytes(above[::-1], before[::-1]) + _common_prefix_bytes(below, after)
 
     def _from_compact_offsets(self, begin: int, end: int) -> Span:
-        """Convert offsets of the text without spaces."""
+        """Convert offsets in the text without white space to a span of `text`."""
         return Span(
             begin + bisect_right(self._word_starts, begin) - 1,
             end + bisect_right(self._word_starts, end - 1) - 1,
@@ -289,7 +297,10 @@ def _find_offsets(text: str, pattern: str, limit: int = _MAX_OCCURRENCES) -> lis
 
 
 def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: int) -> bool:
-    """Tell whether the context that one of `count` places has on each side proves it to be the quote's."""
+    """Tell whether an occurrence's context proves that it is the quoted one.
+
+    It is number `index` of `count` occurrences. `scores` has the matching bytes before and after it.
+    """
     sizes, twins = (
         (_utf8_size(remove_whitespace(quote.before)), _utf8_size(remove_whitespace(quote.after))),
         quote.twins,
@@ -332,7 +343,7 @@ def _sentence_words(quote: Quote) -> list[str]:
 
 
 def _common_prefix_bytes(first: str, second: str) -> int:
-    """Count the bytes with which both texts begin."""
+    """Count the bytes of the common prefix of two texts."""
     prefix_length = next(
         (offset for offset, (a, b) in enumerate(zip(first, second, strict=False)) if a != b), len(second)
     )

@@ -1,4 +1,4 @@
-"""Unified diffs that are applied to a text."""
+"""Creating, parsing and applying unified diffs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _HUNK_HEADER = re.compile(r"@@ -([0-9]{1,9})(,[0-9]{1,9})? \+[0-9]{1,9}(?:,[0-9]
 
 @value_class
 class Hunk:
-    """Lines with their context, before and after a change. `at` counts from 0."""
+    """One hunk of a diff: its `old` and `new` lines with context. `at` is its first line, counted from 0."""
 
     at: int
     old: list[str]
@@ -21,7 +21,7 @@ class Hunk:
 
 
 def diff_of(before: str, after: str) -> str:
-    """Compare two texts as a unified diff without its two lines of names.
+    """Return the unified diff of two texts, without the two header lines that name them.
 
     Raises:
         TooDifferent: comparing them would take too long.
@@ -30,7 +30,7 @@ def diff_of(before: str, after: str) -> str:
 
 
 def hunks_of(diff: str) -> list[Hunk] | None:
-    """Read what `diff_of` wrote; None if it is malformed."""
+    """Parse a diff from `diff_of` into hunks. Return None if it is malformed."""
     hunks: list[Hunk] = []
     *lines, rest = diff.split("\n")
     for line in lines:
@@ -47,7 +47,7 @@ def hunks_of(diff: str) -> list[Hunk] | None:
 
 
 def patched(text: str, diff: str) -> str | None:
-    """Apply a diff; None if it does not fit. A hunk that has moved must fit in exactly one place."""
+    """Apply a diff to a text, or return None if it does not fit. A moved hunk must fit exactly once."""
     if (hunks := hunks_of(diff)) is None:
         return None
     lines = lines_of(text)

@@ -1,4 +1,4 @@
-"""Sketches: the vocabulary of a text in some 2.6 bytes a distinct stem (SPEC, Sketch).
+"""Sketches: compact lists of a text's words, at some 2.6 bytes per distinct stem (SPEC, Sketch).
 
 A sketch holds the analyser's number, the document's length, and the set of its stem hashes with a frequency
 class each, Golomb-Rice coded (the coding of BIP 158). Every sketch has exactly one encoding.
@@ -16,25 +16,25 @@ from pkn_protocol.text.analysis import ANALYSER, STEM_BITS, analyse
 from pkn_protocol.values import value_class
 
 MAX_STEMS = 1024
-"""Distinct stems in a sketch: what the summaries of a shelf of books can afford (some 2 KiB each)."""
+"""Limit on a sketch's distinct stems. At some 2 KiB each, summaries of many books stay affordable."""
 FIRST_STEMS = 32
-"""Of a longer text's distinct stems the first ones, which are its title's, are kept whatever their count."""
+"""The first so many distinct stems, which are the title's, are kept however rare they are."""
 MAX_BYTES = 4 + 2304
 """No sketch is longer: 1,024 entries of 17 bits, and gaps that sum to less than 1,024 more."""
 MIN_COUNT = (1, 2, 3, 5)
-"""The least number of occurrences that each class stands for: 1, 2, 3 to 4, 5 and more."""
+"""The minimum number of occurrences for each frequency class: 1, 2, 3 to 4, 5 and more."""
 CLASS_FREQUENCY = (1.0, 2.0, 3.4, 8.0)
-"""What a class counts as when it is scored (SPEC, Search)."""
+"""The term frequency that each class stands for in scoring (SPEC, Search)."""
 HEADER_BYTES = 4
 LENGTH_CODES = 256
 CLASS_BITS = 2
 CLASS_MASK = 3
 CLASS_OF_COUNT = (0, 0, 1, 2, 2, 3)
-"""The class of each number of occurrences, that of more being the last."""
+"""The frequency class for each number of occurrences. Higher numbers have the last class."""
 
 
 class BadSketch(ValueError):
-    """Bytes that are no sketch, or one that no text can have."""
+    """Error for bytes that are not a sketch, or are a sketch that no text can have."""
 
     code = "bad-sketch"
 
@@ -53,27 +53,27 @@ class Sketch:
 
 
 def make_sketch(stems: Sequence[int]) -> bytes:
-    """The encoded sketch of a text whose stems (24-bit hashes in order, with repetitions) are given."""
+    """Return the encoded sketch of a text, given its 24-bit stem hashes in order, with repetitions."""
     return encode_sketch(sketch_of(stems))
 
 
 def sketch_of(stems: Sequence[int]) -> Sketch:
-    """The sketch of a text, as whoever decodes it will have it.
+    """Build the sketch of a text's stems, exactly as decoding its encoded form would give it.
 
-    Of more than 1,024 distinct stems it keeps the first 32 and of the others the most frequent ones, ties by
-    first occurrence: this needs no knowledge of other texts, so that every reader can check it.
+    Of more than 1,024 distinct stems it keeps the first 32 and the most frequent others. Ties go by first
+    occurrence. This needs no knowledge of other texts, so every reader can check it.
     """
     return sketch_of_counts(sorted(_select_stems(Counter(stems))), len(stems))
 
 
 def sketch_of_counts(counts: Iterable[tuple[int, int]], length: int) -> Sketch:
-    """Class any number of stems, given with their counts; `length` is by analysis 1."""
+    """Build a sketch from any number of (stem, count) pairs. `length` counts stems by analysis 1."""
     classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in counts}
     return Sketch(ANALYSER, length_of_code(length_code(length)), classes)
 
 
 def encode_sketch(sketch: Sketch) -> bytes:
-    """The bytes of a sketch whose stems are in ascending order, as here all functions give them."""
+    """Encode a sketch as bytes. Its stems must be in ascending order, as this module produces them."""
     rice = rice_bits(len(sketch.classes))
     width = rice + CLASS_BITS
     remainder_mask = (1 << rice) - 1
@@ -83,7 +83,7 @@ def encode_sketch(sketch: Sketch) -> bytes:
         gap = stem - previous - 1
         previous = stem
         quotient = gap >> rice
-        # The ones, a zero, the rest of the gap, the class.
+        # The quotient in unary ones, a zero, the gap's remainder, and the frequency class.
         entry = ((1 << quotient) - 1) << width + 1 | (gap & remainder_mask) << CLASS_BITS | frequency_class
         bits = bits << quotient + 1 + width | entry
         bit_count += quotient + 1 + width
@@ -102,7 +102,7 @@ def _select_stems(counts: Counter[int]) -> list[tuple[int, int]]:
 
 
 def decode_sketch(blob: bytes) -> Sketch:
-    """The stems of a sketch.
+    """Decode a sketch from its bytes.
 
     Raises:
         BadSketch: another analyser, not the one encoding of its content, or a length below what the classes
@@ -112,7 +112,7 @@ def decode_sketch(blob: bytes) -> Sketch:
 
 
 def stem_count(blob: bytes) -> int:
-    """How many stems the header of a sketch announces.
+    """Return the number of stems that the header of an encoded sketch announces.
 
     Raises:
         BadSketch: no header of a sketch by this analyser.
@@ -130,7 +130,7 @@ def stem_count(blob: bytes) -> int:
 
 
 def sketch_with(blob: bytes, classes: Mapping[int, int]) -> Sketch:
-    """The sketch of these decoded stems, with the header's length.
+    """Build a sketch from the header of `blob` and its already decoded stems.
 
     Raises:
         BadSketch: a length below what the classes imply.
@@ -167,28 +167,30 @@ def _decode_stems(packed: bytes, count: int) -> dict[int, int]:
 
 
 def item_text(title: str, content: str, url: str | None = None) -> str:
-    """The text of an item, of which its sketch is made: title, content, and the address that it is about."""
+    """Return the text from which an item's sketch is made: its title, its content, and its URL if any."""
     return "\n".join((title, content) if url is None else (title, content, url))
 
 
 def agrees_with_text(blob: bytes, title: str, content: str, lang: str, url: str | None = None) -> bool:
-    """Whether a sketch is the one of this title, content and address: what a reader checks to go on believing
-    it."""
+    """Tell whether an encoded sketch is the correct one for this title, content and URL.
+
+    A reader checks this before it goes on trusting the sketch.
+    """
     return make_sketch(analyse(item_text(title, content, url), lang)) == blob
 
 
 def length_code(length: int) -> int:
-    """The one-byte code of a length in stems: the largest whose value is not above it."""
+    """Return the one-byte code for a length in stems: the largest code whose value is not above it."""
     return bisect_right(_LENGTH_BY_CODE, length) - 1
 
 
 def length_of_code(code: int) -> int:
-    """The least length that has this code, in stems."""
+    """Return the smallest length, in stems, that has this code."""
     return _LENGTH_BY_CODE[code]
 
 
 def longest_of_code(code: int) -> int:
-    """The greatest length that has this code; for the last code no text is longer."""
+    """Return the greatest length that has this code. The last code has no upper limit."""
     return _LENGTH_BY_CODE[code + 1] - 1 if code + 1 < LENGTH_CODES else sys.maxsize
 
 
@@ -205,6 +207,7 @@ _LENGTH_BY_CODE = _length_values()
 
 
 def rice_bits(count: int) -> int:
+    """Return the Golomb-Rice parameter (the bits of each remainder) for a sketch of `count` stems."""
     # The mean gap's binary logarithm, rounded down: within 0.1 bit of the best parameter.
     return 0 if count == 0 else ((1 << STEM_BITS) // count).bit_length() - 1
 

@@ -1,4 +1,4 @@
-"""Many sketches made together: what `make_sketch` gives, in a third of the time."""
+"""Batch encoding of sketches with NumPy. It gives the results of `make_sketch` in a third of the time."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from pkn_protocol.text.sketch import (
 )
 
 FEWEST_TOGETHER = 8
-"""With fewer texts an operation on arrays costs more than making them one by one."""
+"""Minimum size of a batch. For fewer texts, array operations cost more than encoding one by one."""
 MAX_BATCH_STEMS = 256 * 1024
-"""Stems that are sorted at once, repetitions included: some 20 MB of arrays."""
+"""Limit on the stems that are sorted at once, repetitions included: some 20 MB of arrays."""
 _CLASS_OF_COUNT = np.array(CLASS_OF_COUNT, dtype=np.int64)
 _WINDOW_BYTES = 8
 _MAX_ENTRY_BITS = 57
@@ -30,7 +30,7 @@ _MAX_ENTRY_BITS = 57
 
 
 def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
-    """The encoded sketches of texts whose stems are given: see `make_sketch`."""
+    """Return the encoded sketch of each text, given its stems. See `make_sketch`."""
     sketches: list[bytes] = []
     batch: list[Sequence[int]] = []
     size = 0
@@ -68,7 +68,10 @@ def _encode_entries(
     classes: NDArray[np.int64],
     sizes: NDArray[np.intp],
 ) -> list[bytes | None]:
-    """The entries of each text's sketch. None where some are left out, or one is too long for a window."""
+    """Encode the entries of each text's sketch, without the header.
+
+    A text gets None if it has too many stems, or an entry that is too long for a window.
+    """
     if not len(stems):
         return [b""] * len(sizes)
     rice = np.array([rice_bits(count) for count in sizes.tolist()], dtype=np.int64)[text_indexes]
@@ -82,7 +85,7 @@ def _encode_entries(
     )
     fits = ~needs_fallback[text_indexes]
     quotients, bits = np.where(fits, quotients, 0), np.where(fits, bits, 0)
-    # The ones, a zero, the rest of the gap, the class.
+    # The quotient in unary ones, a zero, the gap's remainder, and the frequency class.
     entry = ((1 << quotients) - 1) << width + 1 | (gaps & (1 << rice) - 1) << CLASS_BITS | classes
     # Where each text begins, in bytes, and each entry, in bits.
     size_bytes = -(-np.bincount(text_indexes, bits, minlength=len(sizes)).astype(np.int64) // 8)

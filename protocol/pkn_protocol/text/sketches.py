@@ -1,7 +1,7 @@
-"""Many sketches decoded together: the same stems as `decode_sketch` gives, in a fraction of the time.
+"""Batch decoding of sketches with NumPy. It gives the stems of `decode_sketch` in a fraction of the time.
 
-Only where each entry ends has to be found in order, one step for all sketches. The entries are then read all
-at once. They stay arrays, as an index wants them.
+Only the ends of the entries must be found in order, and each step does so for all sketches. The entries are
+then read all at once. They stay arrays, which is the form that an index needs.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ from pkn_protocol.text.sketch import (
 from pkn_protocol.values import value_class
 
 MAX_BATCH_SKETCHES = 64
-"""Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
+"""Limit on the sketches of one batch. The arrays take some 20 MB if all have the maximum length."""
 _QUOTIENT_LIMIT = 2 * MAX_STEMS
-"""So many in one entry make its stem too large."""
+"""An entry whose unary quotient has this many ones has a stem that is too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
 _MIN_COUNT = np.array(MIN_COUNT, np.int64)
@@ -44,9 +44,10 @@ _IntArray: TypeAlias = NDArray[np.int64]
 
 @value_class
 class Entries:
-    """Entries of several sketches as parallel arrays; those of one sketch are together, their stems ascend.
+    """The entries of several sketches, as parallel arrays.
 
-    `owners` are the places of their sketches among those that were given.
+    A sketch's entries are adjacent, with ascending stems. `owners` has the index of each entry's sketch in
+    the input.
     """
 
     owners: NDArray[np.intp]
@@ -56,7 +57,11 @@ class Entries:
 
 @value_class
 class Sketches:
-    """Decoded sketches. `lengths`: of each its length in stems, or why it is none (and has no entries)."""
+    """A batch of decoded sketches.
+
+    `lengths` has each sketch's length in stems, or the error if it is invalid. An invalid sketch has no
+    entries.
+    """
 
     entries: Entries
     lengths: Sequence[int | BadSketch]
@@ -76,7 +81,7 @@ class Sketches:
 
 
 def decode_sketches(blobs: Sequence[bytes]) -> Sketches:
-    """What `decode_sketch` returns or raises for each of them."""
+    """Decode many sketches at once. The result has what `decode_sketch` would return or raise for each."""
     lengths: list[int | BadSketch] = [0] * len(blobs)
     parts = []
     for begin in range(0, len(blobs), MAX_BATCH_SKETCHES):
@@ -103,7 +108,7 @@ def _concatenate_entries(parts: Sequence[Entries]) -> Entries:
 
 
 def _entry_count(blob: bytes) -> int:
-    """Count the entries of a sketch; none where the header is wrong, or they cannot fit."""
+    """Return a sketch's number of entries, or 0 if its header is invalid or they cannot fit."""
     try:
         count = stem_count(blob)
     except BadSketch:
@@ -112,7 +117,7 @@ def _entry_count(blob: bytes) -> int:
 
 
 def _find_entry_bounds(data: bytes, sizes: _IntArray, widths: _IntArray, steps: int) -> _IntArray:
-    """Find the bits at which the entries of sketches begin, a row a sketch, and where the last one ends.
+    """Return a row of bit offsets for each sketch: where each entry begins, and where the last one ends.
 
     An entry is ones, a zero, and its sketch's width in bits. `data` has sketches of `sizes` bits, then zeros.
     """
@@ -152,7 +157,7 @@ def _decode_batch(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
     first_entries = (counts.cumsum() - counts)[owners]
 
     def running_sums(values: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Add up within each sketch."""
+        """Return cumulative sums that start again at each sketch."""
         sums = values.cumsum()
         sums_per_sketch: NDArray[np.int64] = sums - (sums - values)[first_entries]
         return sums_per_sketch

@@ -1,4 +1,4 @@
-"""Frequent words that tell languages which neither their script nor the table of `letters` tells."""
+"""Frequent words that identify the languages which neither their script nor `letters` can identify."""
 
 from __future__ import annotations
 
@@ -25,11 +25,14 @@ _TELLTALE_WORDS = {
 _LANGUAGE_OF = {word: lang for lang, words in _TELLTALE_WORDS.items() for word in words.split()}
 _PUNCTUATION = ".,;:!?\"'()*_«»„“”،؟।"
 _TELLTALE_SHARE_DIVISOR = 25
-"""Of the words one in so many must tell the language."""
+"""At least one in this many of a text's words must be a telltale word of the language."""
 
 
 def guess_by_telltale_words(text: str, default: str) -> str | None:
-    """Return the language of which a text has two such words. One is enough for the writer's own."""
+    """Return the language of which a text has at least two telltale words, or None.
+
+    One word is enough for `default`, the writer's own language.
+    """
     words = {word.strip(_PUNCTUATION) for word in text.lower().split()}
     counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))
     for lang, count in counts.most_common():

@@ -1,7 +1,7 @@
-"""Term vectors: the stems of a whole text in order, and which token each is from (SPEC, On disk).
+"""Term vectors: all stems of a text in order, and the token that each comes from (SPEC, On disk).
 
-A token is what stands between white space. With its vector a query counts and finds words in a text without
-analysing it again, which takes a millisecond for a few kB.
+A token is a run of characters between white space. With the vector, a query counts and finds words in a text
+without analysing it again, which takes a millisecond for a few kB.
 """
 
 from __future__ import annotations
@@ -25,9 +25,10 @@ _UINT32, _UINT16 = np.dtype("<u4"), np.dtype("<u2")
 
 
 class TermVector(NamedTuple):
-    """`length` in stems by analysis 1. `sizes` has the number of `stems` for each of the `tokens`.
+    """The packed stems of a text in order, with the number of stems that each token has.
 
-    The `heading_keys` follow the stems of the last token.
+    `length` counts the stems of analysis 1. `sizes` has the number of `stems` for each of the `tokens`. The
+    `heading_keys` follow the stems of the last token.
     """
 
     length: int
@@ -36,15 +37,15 @@ class TermVector(NamedTuple):
     sizes: bytes
 
     def counts(self, wanted: frozenset[int]) -> Counter[int]:
-        """Count how often the text has some stems."""
+        """Count how often each of the `wanted` stems occurs in the text."""
         return Counter(self.find(wanted)[1])
 
     def sketch(self) -> Sketch:
-        """Class all stems by their counts, however many they are."""
+        """Build a sketch of all the text's stems, without the usual limit on their number."""
         return sketch_of_counts(Counter(self._unpack_stems().tolist()).items(), self.length)
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
-        """Pick those of the text's `tokens` that have a wanted stem."""
+        """Return those of the text's `tokens` that have one of the `wanted` stems."""
         ends = self.token_sizes().cumsum(dtype=np.intp)
         numbers = ends.searchsorted(self.find(wanted)[0], "right").tolist()
         return {tokens[number] for number in numbers if number < self.tokens}
@@ -55,7 +56,7 @@ class TermVector(NamedTuple):
     def find(
         self, target_stems: frozenset[int], start: int = 0, end: int | None = None
     ) -> tuple[NDArray[np.intp], list[int]]:
-        """Return the places from `start` to `end` that have a wanted stem, and these stems."""
+        """Return the positions from `start` to `end` with one of `target_stems`, and the stems there."""
         packed, count = self.stems + b"\0", len(self.stems) // _STEM_BYTES
         low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
         positions = _lookup_table(target_stems).take(low_bits[start:end]).nonzero()[0] + start
@@ -74,7 +75,7 @@ class TermVector(NamedTuple):
 
 
 def packed_stems(stems: Sequence[int]) -> bytes:
-    """Encode stems as a vector has them."""
+    """Pack stem hashes into three bytes each, as a term vector stores them."""
     packed = bytearray(_pack_uint32(stems))
     del packed[_STEM_BYTES :: _UINT32.itemsize]
     return bytes(packed)
@@ -95,7 +96,7 @@ def _pack_uint32(numbers: Sequence[int]) -> bytes:
 
 @lru_cache(maxsize=4)
 def _lookup_table(stems: frozenset[int]) -> NDArray[np.bool_]:
-    """Mark the lower 16 bits of some stems, so that one pass finds any number of them."""
+    """Build a table that marks the low 16 bits of the stems, so that one pass finds any number of them."""
     table = np.zeros(1 << 16, np.bool_)
     table[[stem & 0xFFFF for stem in stems]] = True
     return table

@@ -58,4 +58,4 @@ def _decode_ranges() -> list[tuple[int, int]]:
 
 
 UNASSIGNED = re.compile("[" + "".join(f"\\U{a:08x}-\\U{b:08x}" for a, b in _decode_ranges()) + "]")
-"""Matches one such code point."""
+"""Matches one code point that Unicode 14.0 does not assign."""

@@ -1,4 +1,4 @@
-"""The words of a text as they are listed for questions such as postg*, which name a word's beginning."""
+"""The vocabulary of a text, which is listed for prefix queries such as postg*."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _CYRILLIC = re.compile("[\u0400-\u052f]")
 
 
 def listed_words(text: str) -> set[str]:
-    """The distinct words of a text without accents; none of scripts without spaces."""
+    """Return the distinct words of a text without accents. Scripts without spaces are left out."""
     # Texts repeat their tokens, and most texts have only a few that are not ASCII.
     tokens = set(text.split())
     words = set(_ASCII_WORD.findall(" ".join(filter(str.isascii, tokens)).lower()))
@@ -28,7 +28,7 @@ def listed_words(text: str) -> set[str]:
 
 
 def listed_form(word: str) -> str:
-    """A word as it is listed, so that one beginning finds all ways to write it."""
+    """Return the form in which the vocabulary lists a word, so that one prefix finds all its spellings."""
     folded = without_points(normalize("NFKC", word.casefold()))
     # Where the accent makes another letter (\u0439) it stays.
     return folded.replace("\u0451", "\u0435") if _CYRILLIC.search(folded) else without_accents(folded)

@@ -1,7 +1,7 @@
-"""Reading of whole texts for the local index (SPEC, Text, The local index).
+"""Analysis of complete texts for the local search index (SPEC, Text, The local index).
 
-It starts from text analysis 1 and adds the forms under which people look for a word. Nothing of it travels,
-so each program may read in its own way.
+It starts from text analysis 1 and adds the other forms under which people search for a word. The results are
+never sent to peers, so each program may analyse in its own way.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer, read_as
 from pkn_protocol.text.languages import LANGUAGES, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places
 
-# Bounds of the memory of tokens, as in the analysis.
+# Limits of the token cache, as in the module `analysis`.
 _MAX_CACHED_TOKENS = 20_000
 _MAX_CACHED_TOKEN_CHARS = 64
 _MAX_CACHED_TOKEN_STEMS = 12
 
 _TOKEN = re.compile(r"\S+")
 _PLAIN_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
-"""A token of one ASCII word without a sign of a name, as most are: nothing is added to it."""
+"""Matches a token of one ASCII word without symbols of a name. Most tokens are, and get no extra forms."""
 _ASCII_WORD = re.compile("[0-9a-z]+")
 _CASE_SENSITIVE_NAMES = CASED_NAMES | STOP_WORD_NAMES
 _WORDS_WITH_OTHER_FORMS = AMBIGUOUS_WORDS | ALIASES.keys()
@@ -51,7 +51,10 @@ _Stems: TypeAlias = tuple[int, ...]
 
 
 class TextStems(NamedTuple):
-    """`both_stems` of a text, and for each token between white space how many of the `whole` ones it has."""
+    """The stem hashes of a text: `analysed` by analysis 1, and `whole` for the local index.
+
+    `sizes` has the number of `whole` stems for each whitespace-delimited token.
+    """
 
     analysed: list[int]
     whole: list[int]
@@ -59,20 +62,21 @@ class TextStems(NamedTuple):
 
 
 def whole_stems(text: str, lang: str) -> list[int]:
-    """The hashes of the stems of a whole text, for the local index. `lang` is a tag of RFC 5646.
+    """Return the stem hashes of a complete text, for the local index. `lang` is an RFC 5646 tag.
 
-    These are the stems of analysis 1 and further ones, so their number is not the text's length. Words of
-    `AMBIGUOUS_WORDS` are the exception: they have the stem of the very thing that they name, and no other.
+    These are the stems of analysis 1 and further ones, so their number is not the text's length.
+    `AMBIGUOUS_WORDS` are the exception: they have only the stem of the exact thing that they name.
     """
     return both_stems(text, lang)[1]
 
 
 def both_stems(text: str, lang: str) -> BothStems:
-    """The stems of `analyse` and those of `whole_stems`, for less than the two cost one by one."""
+    """Return the results of `analyse` and of `whole_stems`, faster than calling both."""
     return read_stems(text, lang)[:2]
 
 
 def read_stems(text: str, lang: str) -> TextStems:
+    """Analyse a text in one pass, both by analysis 1 and for the local index."""
     analyser = _IndexAnalyser(read_as(lang))
     get_cached = analyser.cache.get
     analysed: list[int] = []
@@ -87,16 +91,16 @@ def read_stems(text: str, lang: str) -> TextStems:
 
 
 def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
-    """List those of some tokens, which have no white space, that have a wanted one of `whole_stems`."""
+    """List the tokens whose `whole_stems` include one of `wanted`. Tokens must have no white space."""
     analyser = _IndexAnalyser(read_as(lang))
     get_cached, has_no_match = analyser.cache.get, wanted.isdisjoint
     return [token for token in tokens if not has_no_match((get_cached(token) or analyser.stems_of(token))[1])]
 
 
 def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
-    """The words of a text with their places and the stems under which `whole_stems` has them, for marks.
+    """Yield the words of a text with their positions and their `whole_stems`, for highlighting.
 
-    Each word has the further forms of its token too, but only `wanted` ones: a token may have thousands.
+    Each word also has the extra forms of its token, but only `wanted` ones, since a token may have thousands.
     """
     analyser = _IndexAnalyser(read_as(lang))
     for match in _TOKEN.finditer(text):
@@ -114,7 +118,7 @@ def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
 
 
 def written_forms(token: str) -> set[str]:
-    """Return all words of a token whose stems the index or a question may have."""
+    """Return all words of a token whose stems the index or a query may have."""
     normal = normal_form(token)
     words = {piece.word for piece in _searchable_pieces(normal)}
     words.update([ALIASES[word].lower() for word in words if word in ALIASES])
@@ -122,12 +126,16 @@ def written_forms(token: str) -> set[str]:
 
 
 def heard(stems: Iterable[int]) -> frozenset[int]:
-    """The stems of a question by somebody who tells no names apart, as a whole text may have them."""
+    """Expand the stems of a peer's query to the stems that the local index may have for them.
+
+    The peer does not tell names such as C, C# and C++ apart, so the stem of C gets the stems of all these
+    names.
+    """
     return frozenset(variant for stem in stems for variant in (stem, *_NAME_STEMS.get(stem, ())))
 
 
 class _IndexAnalyser:
-    """The reading of one language, made for one text as `Analyser` is."""
+    """The local index's analyser for one language. Like `Analyser`, it is made for one text."""
 
     __slots__ = ("_analyser", "_local_stemmer", "_stop_words", "cache")
 
@@ -138,7 +146,7 @@ class _IndexAnalyser:
         self.cache = _TOKEN_CACHES[language]
 
     def stems_of(self, token: str) -> tuple[_Stems, _Stems]:
-        """The stems of a token between white space by both readings, which are remembered in `cache`."""
+        """Return a token's stems by analysis 1 and for the local index, and keep them in `cache`."""
         analysed = self._analyser.known.get(token)
         if analysed is None:
             analysed = self._analyser.stems_of(token)
@@ -166,7 +174,7 @@ class _IndexAnalyser:
         return analysed, index_stems
 
     def stems_of_piece(self, piece: Piece) -> _Stems:
-        """The stems of one word: its own, that of another way to write it, and that of all its forms."""
+        """Return the stems of one word: its own, that of another spelling, and the local stemmer's."""
         if piece.kind is PieceKind.NAME:
             return (stem_hash(piece.word),)
         stem = self._analyser.stem_of(piece.word)
@@ -182,7 +190,7 @@ class _IndexAnalyser:
         return stems if self._local_stemmer is None else (*stems, self._local_stemmer.stem_of(piece.word))
 
     def extra_stems(self, token: str, normal: str) -> Iterator[int]:
-        """The stems of a token's words as one, and of the words within one."""
+        """Yield the stems of a token's compounds, numbers, camel-case parts and capitalised names."""
         if not normal.isalnum():
             yield from self._stem_words(compounds(normal, self._stop_words))
             yield from map(stem_hash, numbers(normal))
@@ -224,4 +232,4 @@ _NAME_STEMS: dict[int, _Stems] = {
     )
     for word in AMBIGUOUS_WORDS
 }
-"""The stem that analysis 1 has for several names, with those of the names."""
+"""Maps each stem that analysis 1 gives to several names, such as C and C#, to the stems of those names."""

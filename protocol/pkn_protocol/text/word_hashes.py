@@ -1,4 +1,4 @@
-"""Two bytes for each word of a text, stop words included, to locate phrases without reading the text.
+"""Two-byte hashes of all words of a text, stop words included, to locate phrases without reading the text.
 
 A text that has a phrase has its hashes in a row. The reverse is only likely, so the caller checks the place.
 """
@@ -33,7 +33,7 @@ def word_hashes(text: str) -> bytes:
 
 
 def phrase_hashes(phrase: Sequence[str]) -> bytes:
-    """Hash a phrase of normal words. Return no bytes if hashes cannot find it, as with a truncated word."""
+    """Hash a phrase of normalised words. Return b"" if hashes cannot find it, as with a truncated word."""
     if not phrase or any(len(word) == WORD_CHARS for word in phrase):
         return b""
     # An emoji has no hash, so at either end it could lie outside the place.

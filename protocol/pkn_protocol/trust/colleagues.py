@@ -1,4 +1,4 @@
-"""Nearness within a circle (SPEC, Trust, Colleagues)."""
+"""Trust distance between the members of a circle (SPEC, Trust, Colleagues)."""
 
 from __future__ import annotations
 
@@ -14,5 +14,5 @@ NO_COLLEAGUES: Colleagues = MappingProxyType({})
 
 
 def record_distance(distance: int | None, *, in_circle: bool) -> int | None:
-    """Return the distance of a record from that of its author. In the reader's circles it is at most 1."""
+    """Return a record's trust distance, given its author's. In the user's own circles it is at most 1."""
     return 1 if in_circle and distance != 0 else distance

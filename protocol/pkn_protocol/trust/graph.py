@@ -1,5 +1,6 @@
-"""How far people are from the reader, and what each may weigh: pure functions of trust and vouches
-(SPEC, Trust).
+"""The trust graph: each person's distance from the user, and their weight (SPEC, Trust).
+
+Both are pure functions of trust and vouches.
 """
 
 from __future__ import annotations
@@ -9,13 +10,15 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId
 
 HORIZON = 3
-"""The greatest distance: 0 self, 1 trusted, 2 vouched for by a trusted one, 3 by one of those."""
+"""The greatest distance: 0 is the user, 1 is trusted, 2 is vouched for by a 1, and 3 by a 2."""
 HANDED_ON = 0.5
-"""What an author hands on to all whom it vouches for, as a part of its own weight. With a half, everybody
-behind an author, however deep, weighs less than that author: 1/2 + 1/4 + ..."""
+"""The fraction of its own weight that an author passes on to all the people it vouches for.
+
+With a half, all people behind an author, however deep, weigh less than that author: 1/2 + 1/4 + ...
+"""
 
 Vouches = Mapping[AuthorId, Collection[AuthorId]]
-"""Who vouches for whom at present (see `vouches.standing_vouches`)."""
+"""Maps each author to the people they currently vouch for (see `vouches.standing_vouches`)."""
 
 
 def distances(
@@ -26,14 +29,18 @@ def distances(
     *,
     horizon: int = HORIZON,
 ) -> dict[AuthorId, int]:
-    """The distance of everybody within the horizon; who is blocked is never in it, nor leads to anybody."""
+    """Map everybody within the horizon to their distance from the user.
+
+    A blocked person is never included, and their vouches lead to nobody.
+    """
     excluded = frozenset(blocked)
     distance_of = {me: 0}
     frontier = [me]
     for distance in range(1, horizon + 1):
         reached: list[AuthorId] = []
         for author in frontier:
-            # One's own vouches are for others to read: whom I trust is said by trust alone.
+            # The user's own vouches are only for others to read. The user's distances follow from trust
+            # alone.
             people = trusted if author == me else vouches.get(author, ())
             for person in people:
                 if person not in distance_of and person not in excluded:
@@ -44,9 +51,10 @@ def distances(
 
 
 def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId, AuthorId]:
-    """The trusted person through whom each other person is near, of several always the same one.
+    """Map each person within the horizon to the trusted person through whom the user reaches them.
 
-    `near` has the distances of everybody within the horizon. A trusted person stands for themselves.
+    `near` has the distances of everybody within the horizon. Of several introducers, the same one is always
+    chosen. A trusted person maps to themselves.
     """
     introducer_of = {author: author for author, distance in near.items() if distance == 1}
     frontier = sorted(introducer_of)
@@ -69,11 +77,11 @@ def weights(
     *,
     horizon: int = HORIZON,
 ) -> dict[AuthorId, float]:
-    """What everybody within the horizon but oneself weighs: 1 who is trusted, less who is vouched for.
+    """Return the weight of everybody within the horizon except the user: 1 if trusted, else less.
 
-    An author hands on half its weight, split evenly among those it vouches for whom the reader has not
-    judged; of several ways to a person the best counts. So all who stand behind one voucher weigh together
-    less than that voucher, and a vouch never lowers the weight of the person it is for.
+    An author passes on half its weight, split evenly among the people it vouches for whom the user neither
+    trusts nor blocks. Of several paths to a person, the best counts. So all people behind one voucher
+    together weigh less than that voucher, and a vouch never lowers the weight of the person it is for.
     """
     excluded = {me, *blocked}
     already_rated = excluded.union(trusted)
@@ -100,7 +108,7 @@ def shares(
     *,
     horizon: int = HORIZON,
 ) -> dict[AuthorId, float]:
-    """Each one's part of what is to be divided: the weights, divided by their sum. They add up to 1."""
+    """Return each person's weight divided by the sum of all weights. The shares add up to 1."""
     author_weights = weights(me, trusted, blocked, vouches, horizon=horizon)
     # In a fixed order, since the last bits of a sum depend on it.
     total = sum(author_weights[author] for author in sorted(author_weights))

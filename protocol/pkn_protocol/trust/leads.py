@@ -12,15 +12,18 @@ from pkn_protocol.trust.quotas import circle_cuts
 from pkn_protocol.values import value_class
 
 MAX_PARTNER_TEAM_SIZE = 32
-"""Members of a team whose writers are partners. A larger team is seldom one of people who know each other."""
+"""The largest team whose writers count as partners. In a larger team, people seldom know each other."""
 LIST_LIFETIME_MS = 30 * 86_400_000
-"""Life of a list without a connection to its device. No deletion reaches its leads' records meanwhile."""
+"""How long a list of leads lasts without a connection to its device.
+
+During that time, no deletion reaches the records of its leads.
+"""
 MAX_LEADS_BYTES = 32 * 1024 * 1024
-"""Records of all leads: about 50,000 summaries."""
+"""Limit on the records of all leads together: about 50,000 summaries."""
 LEADS_DISK_DIVISOR = 50
-"""The part of the disk for these records. With their indexes they take five times as much."""
+"""The disk limit divided by this is for leads' records. With indexes they take five times as much."""
 HEADROOM_DIVISOR = 10
-"""A cut frees this part of a lead's share, so that not each new record raises a floor."""
+"""A cut also frees a lead's share divided by this, so that not every new record raises a floor."""
 
 
 @value_class
@@ -35,13 +38,18 @@ class LeadList:
 
 @value_class
 class Partners:
-    """The people with whom a user exchanges leads, the friends that she names, and those that each named."""
+    """The people with whom the user exchanges leads, and the leads that go in both directions.
+
+    `own_friends` are the friends whom the user names to partners. `lead_lists` has the friends whom each
+    partner has named.
+    """
 
     people: frozenset[AuthorId] = frozenset()
     own_friends: tuple[AuthorId, ...] = ()
     lead_lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
 
     def friends_named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
+        """Return the friends whom the user names to a person. Only a partner gets any."""
         if person not in self.people:
             return ()
         return tuple(islice((friend for friend in self.own_friends if friend != person), MAX_LEADS))
@@ -58,7 +66,7 @@ class Partners:
 def current_lead_lists(
     lists: Iterable[LeadList], partners: Collection[AuthorId], now: int
 ) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Join the lists of each partner's devices, as far as they hold at `now`."""
+    """Merge the lists from each partner's devices, leaving out lists that have expired at `now`."""
     by_partner: dict[AuthorId, list[tuple[AuthorId, ...]]] = {}
     for lead_list in sorted(lists, key=lambda lead_list: (-lead_list.last_connected, lead_list.device)):
         if lead_list.partner in partners and now - lead_list.last_connected < LIST_LIFETIME_MS:
@@ -77,7 +85,7 @@ def leads_disk_budget(max_disk: int) -> int:
 def lead_size_limits(
     lists: Iterable[Collection[AuthorId]], sizes: Mapping[AuthorId, int], budget: int
 ) -> dict[AuthorId, int]:
-    """Find the leads who must lose records, and the bytes that each keeps. `sizes` has each one's bytes."""
+    """Map each lead who must lose records to the bytes that they keep. `sizes` has each lead's bytes."""
     return {
         author: size - size // HEADROOM_DIVISOR for author, size in circle_cuts(lists, sizes, budget).items()
     }

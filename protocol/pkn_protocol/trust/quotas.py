@@ -1,4 +1,4 @@
-"""How much is held of whom: bytes by weight, little of strangers (SPEC, Trust)."""
+"""Storage quotas for other people's records: bytes by trust weight, and few for strangers (SPEC, Trust)."""
 
 from __future__ import annotations
 
@@ -11,20 +11,22 @@ from pkn_protocol.values import value_class
 
 STRANGER_RECORDS = 2000
 STRANGER_BYTES = 8 * 1024 * 1024
-"""A stranger's newest public records; all strangers together have a tenth of the disk at most."""
+"""Limit on a stranger's newest public records. All strangers together get at most a tenth of the disk."""
 STRANGERS_SHARE = 10
 MEMBER_BYTES = 64 * 1024 * 1024
-"""A member's caps, and the records of a former acquaintance. Each group has a tenth of the disk."""
+"""Limit for a member's caps, and for a former acquaintance's records. Each group gets a tenth of the disk."""
 MEMBERS_SHARE = 10
 CIRCLES_SHARE = 4
-"""The part of the disk for the records of all named circles."""
+"""The disk limit divided by this is for the records of all named circles."""
 RECORDS_SHARE = 2
-"""Half of what is held for others is for records of people within the horizon, a tenth for strangers'; the
-rest is for payloads and indexes."""
+"""The disk limit divided by this is for the records of people within the horizon.
+
+A further tenth is for strangers' records. The rest is for payloads and indexes.
+"""
 CAP_SHARE = 64
-"""No cap exceeds this part of the disk: 32 MiB of 2 GiB, or over 100,000 retractions."""
+"""No cap exceeds the disk limit divided by this: 32 MiB of 2 GiB, or over 100,000 retractions."""
 CAPS_A_QUOTA = 8
-"""Six kinds have a cap, and two of them a reserve of the same size."""
+"""The number of caps per quota. Six kinds of record have a cap, and two also have an equal reserve."""
 SMALL_CAP_BYTES = 256 * 1024
 """Enough for an ordinary person's records of one kind."""
 MIN_CAP_BYTES = 4096
@@ -33,9 +35,10 @@ MIN_CAP_BYTES = 4096
 
 @value_class
 class Caps:
-    """Bytes of an author beyond which new records are not stored.
+    """Limits in bytes beyond which an author's new records are not stored.
 
-    `each_kind` is for each kind that no floor removes. `work` is for all others, where no floor may rise.
+    `each_kind` applies to each kind of record that no floor removes. `work` applies to all other records,
+    where no floor may rise.
     """
 
     each_kind: int
@@ -44,7 +47,7 @@ class Caps:
 
 @value_class
 class Quota:
-    """How many bytes of records of one author are held; `records` None is without a limit."""
+    """The limit on the bytes and the number of one author's stored records. `records` None means no limit."""
 
     bytes: int
     records: int | None = None
@@ -52,7 +55,7 @@ class Quota:
 
 @value_class
 class QuotaEntry:
-    """One record as quotas see it: when it was written (ms), its id, its bytes."""
+    """One record as quotas count it: when it was written (ms), its id, and its size in bytes."""
 
     time: int
     id: Cid
@@ -67,10 +70,10 @@ def author_quotas(
     *,
     max_disk: int,
 ) -> dict[AuthorId, Quota]:
-    """The quota of everybody within the horizon but oneself, whose records are all kept.
+    """Return the quota of everybody within the horizon except the user, whose records are all kept.
 
-    `max_disk` in bytes. Together they are at most half of it, however many people there are: there is no
-    least quota, since a crowd of names would then fill the disk.
+    `max_disk` is in bytes. The quotas add up to at most half of it, however many people there are. There is
+    no minimum quota, since a crowd of identities would then fill the disk.
     """
     budget = max(0, max_disk) // RECORDS_SHARE
     return {
@@ -79,23 +82,23 @@ def author_quotas(
 
 
 def stranger_quota(strangers: int, *, max_disk: int) -> Quota:
-    """The quota of each stranger when there are so many of them."""
+    """Return the quota of each stranger, given the number of strangers."""
     budget = max(0, max_disk) // STRANGERS_SHARE
     return Quota(min(STRANGER_BYTES, budget // max(1, strangers)), STRANGER_RECORDS)
 
 
 def member_quota(members: int, *, max_disk: int) -> Quota:
-    """The share of each member or former acquaintance, when there are so many of them."""
+    """Return the quota of each member or former acquaintance, given the number of such people."""
     return Quota(min(MEMBER_BYTES, max(0, max_disk) // MEMBERS_SHARE // max(1, members)))
 
 
 def circles_room(max_disk: int) -> int:
-    """Return the bytes for the records of all named circles."""
+    """Return the disk budget, in bytes, for the records of all named circles."""
     return max(0, max_disk) // CIRCLES_SHARE
 
 
 def fair_level(sizes: Collection[int], room: int) -> int:
-    """Find the most bytes that each may keep, so that all fit and only the largest lose (max-min fair)."""
+    """Find the highest size limit with which all fit into `room`. Only the largest lose (max-min fair)."""
     room_left = room
     for index, size in enumerate(sorted(sizes)):
         if size > (level := room_left // (len(sizes) - index)):
@@ -107,9 +110,9 @@ def fair_level(sizes: Collection[int], room: int) -> int:
 def circle_cuts(
     circles: Iterable[Collection[AuthorId]], held: Mapping[AuthorId, int], room: int
 ) -> dict[AuthorId, int]:
-    """Find the authors who must lose records, and the bytes that each keeps.
+    """Map each author who must lose records to the bytes that they keep.
 
-    An author in several circles counts for the smallest.
+    `held` has each author's stored bytes. An author in several circles counts towards the smallest circle.
     """
     unassigned = dict(held)
     groups = [
@@ -125,12 +128,18 @@ def circle_cuts(
 
 
 def close_cap(share: int, *, max_disk: int) -> int:
-    """The cap on each kind for a person whom the user deals with, and who has `share` bytes."""
+    """Return the cap on each kind of record for a person whom the user deals with, given their `share`.
+
+    `share` is in bytes.
+    """
     return max(SMALL_CAP_BYTES, min(share, max_disk // CAP_SHARE))
 
 
 def distant_cap(share: int, people: int, *, max_disk: int) -> int:
-    """The cap on each kind for anybody else, when records of so many people are kept."""
+    """Return the cap on each kind of record for a person whom the user does not deal with.
+
+    `people` is the number of people whose records are stored.
+    """
     max_cap = max_disk // CAP_SHARE
     return max(
         MIN_CAP_BYTES, min(SMALL_CAP_BYTES, max_cap // max(1, people)), min(share // CAPS_A_QUOTA, max_cap)
@@ -138,7 +147,7 @@ def distant_cap(share: int, people: int, *, max_disk: int) -> int:
 
 
 def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | None:
-    """The lowest (time, id) that still fits, entries given newest first; None while all of them fit."""
+    """Return the oldest (time, id) that fits the quota, or None if all fit. Pass entries newest first."""
     used = 0
     last: QuotaEntry | None = None
     for number, entry in enumerate(entries):

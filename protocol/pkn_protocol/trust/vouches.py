@@ -1,4 +1,4 @@
-"""Which vouches stand at present, as a pure function of the records (SPEC, Trust)."""
+"""The vouches that are currently in effect, as a pure function of the records (SPEC, Trust)."""
 
 from __future__ import annotations
 
@@ -11,11 +11,13 @@ from pkn_protocol.records.model import Record, Vouch
 
 
 def standing_vouches(records: Iterable[Record], *, now: int) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Who vouches for whom at `now` (ms since 1970), given verified records in any order.
+    """Map each author to the people they vouch for at `now` (ms since 1970).
 
-    Of an author's vouches for one person the current one counts: the one that its author has not replaced,
-    of several the greatest (time, id). It may say that the vouch is withdrawn. Records that are not
-    understood, have expired, or lie too far ahead of `now` say nothing, nor does a vouch for oneself.
+    The records must be verified, and may be in any order. Of an author's vouches for one person, the one that
+    the author has not replaced counts, or of several the greatest (time, id). That vouch may be a withdrawal.
+
+    Records that are not understood, have expired, or lie too far ahead of `now` are ignored. So is a vouch
+    for oneself.
     """
     effective = [
         (record, record.body)

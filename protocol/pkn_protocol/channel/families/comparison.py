@@ -1,4 +1,4 @@
-"""Messages of a comparison (SPEC, Reconciliation)."""
+"""Encoding of the messages with which two peers compare their records (SPEC, Reconciliation)."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _read_form(value: Value | None) -> m.Form:
 
 
 def _read_data(form: m.Form, value: Value | None) -> bytes:
-    """Whole units of the form."""
+    """Read the bytes of a set, and check that their length is a multiple of the form's unit."""
     data = checked_bytes(value, "data", 0, m.MAX_DATA_BYTES)
     if len(data) % _UNIT_BYTES[form]:
         raise BadField(f"data: {len(data)} bytes are no multiple of {_UNIT_BYTES[form]}")
@@ -103,7 +103,7 @@ def _read_row_ids(value: Value) -> m.RowIds:
 
 
 def _omit_empty(fields: dict[str, Value]) -> dict[str, Value]:
-    """Lists and flags may be absent when they are empty or false."""
+    """Leave out empty lists and false flags, which may be absent on the wire."""
     return {name: value for name, value in fields.items() if value is not False and value != []}
 
 

@@ -1,4 +1,4 @@
-"""Messages about new records beside those that carry them."""
+"""Encoding of the gossip messages `Announce`, `Graft` and `Prune`. `Push` is in `records`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 _HEAD_BYTES = 2 + HASH_BYTES
 _MAX_IDS_PER_PART = 255
 _MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
-"""Enough for every announcement, however its ids are spread over its lists."""
+"""Enough parts for every announcement, however its ids are spread over its lists."""
 
 
 def _read_short_ids(data: bytes) -> tuple[ShortId, ...]:

@@ -1,4 +1,4 @@
-"""Messages of the handshake, and those about the connection itself."""
+"""Encoding of the handshake's messages, and of the messages about the connection itself."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _NONCE_BYTES = 32
 
 
 def _read_device_record(fields: Fields) -> bytes:
-    """Empty where it is absent."""
+    """Read the encoded `device` record. Return empty bytes if the message has none."""
     value = fields.take("record")
     return b"" if value is None else checked_bytes(value, "record", 1, RECORD_BYTES)
 

@@ -1,4 +1,4 @@
-"""Messages of a guest who was invited, and of the inviter."""
+"""Encoding of the messages with which a guest joins by an invitation, or a member leaves a circle."""
 
 from __future__ import annotations
 

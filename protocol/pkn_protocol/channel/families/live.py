@@ -1,4 +1,4 @@
-"""Messages of people who write one page at the same time."""
+"""Encoding of the messages for live editing, in which several people write one page at the same time."""
 
 from __future__ import annotations
 

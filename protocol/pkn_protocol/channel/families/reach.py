@@ -1,4 +1,4 @@
-"""Messages by which friends introduce friends, and arrange further connections."""
+"""Encoding of the messages for NAT traversal, with which friends introduce peers and relay connections."""
 
 from __future__ import annotations
 

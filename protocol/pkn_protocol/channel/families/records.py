@@ -1,4 +1,4 @@
-"""Messages that carry records, and the questions for blocks."""
+"""Encoding of the messages that request or carry records and blocks."""
 
 from __future__ import annotations
 

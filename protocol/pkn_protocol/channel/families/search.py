@@ -1,4 +1,4 @@
-"""Messages of queries and answers."""
+"""Encoding of the messages for queries and their answers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _WORD_BYTES = 256
 _TEXT_BYTES = 4096
 _MAX_CORRECTIONS = 3
 _MAX_POSITION = 10_000_000
-"""Of a page or a second, as in recognised words."""
+"""The greatest page number or second, as in the recognised text of scans and recordings."""
 
 
 def _read_term(value: Value) -> m.QueryTerm:
@@ -147,7 +147,10 @@ def _read_correction(value: Value) -> tuple[str, str]:
 
 
 def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
-    """Released peers refuse a hit with a sixth element, so the details are a list of their own."""
+    """Read the hits, and attach their details.
+
+    The details are a list of their own, since released peers refuse a hit with a sixth element.
+    """
     hits = [*map(_read_hit, listed(fields, "hits", m.MAX_HITS))]
     for detail_fields in map(Fields, listed(fields, "details", m.MAX_HITS)):
         position = detail_fields.integer("hit", 0, len(hits) - 1)

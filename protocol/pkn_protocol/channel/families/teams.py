@@ -1,4 +1,4 @@
-"""Messages that carry the changes and keys of circles with several admins."""
+"""Encoding of the messages that carry the membership changes and keys of circles with several admins."""
 
 from __future__ import annotations
 

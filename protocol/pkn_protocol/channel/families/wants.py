@@ -1,4 +1,4 @@
-"""Messages by which two sides tell what they want and may see."""
+"""Encoding of the messages in which peers say whose records they want, and which circles they may read."""
 
 from __future__ import annotations
 
