@@ -132,6 +132,7 @@ _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _LOCATION_WARNING = "it may still say where it was taken: pkn cannot clean this format"
 _STRANGERS_CURSOR_PREFIX = "p"
+"""Prefix of a list cursor that continues among strangers' items, which follow all other items."""
 _SEALED_FILTER = "sealed"
 """Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
@@ -185,7 +186,7 @@ class Items:
         related: RelatedItemsFinder,
         passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None],
     ) -> None:
-        """Take the parts of an item's details that the wing `finding` works out."""
+        """Set the `finding` subsystem's functions that fill in an item's `related` and `passing` details."""
         self._find_related, self._read_passing = related, passing
 
     async def publish(self, request: PublishRequest) -> Published:
@@ -219,7 +220,7 @@ class Items:
         await publisher.commit([signed_draft])
         await self._mark_standalone(request, signed_draft.record)
         extra_warnings = await asyncio.to_thread(self.warn_of_location, signed_draft.draft)
-        # A conflict is among the notes on any new version.
+        # A conflict is left out here, since the warnings on any new version report it.
         if signed_draft.draft.item is not None and signed_draft.draft.source is not None:
             merge_message = await merge_with_edits(self._env, publisher, signed_draft.record.id)
             extra_warnings += (
@@ -241,6 +242,7 @@ class Items:
         return await self.build_publish_reply(signed_draft.record, collect_warnings)
 
     async def _mark_standalone(self, request: PublishRequest, record: Record) -> None:
+        """Mark a published file, unless it is a markup text, as an item in its own right."""
         if request.path is not None and not request.path.lower().endswith(MARKUP_SUFFIXES):
             await self._env.store.write(lambda db: mark_standalone(db, record.item_id))
 
@@ -254,7 +256,8 @@ class Items:
     ) -> Published:
         """Publish an edit as the item's next version, or send it to the item's owner as a suggestion.
 
-        It is sent if the request says so, or if only the owner's machine may publish edits to this page.
+        It becomes a suggestion if the request says so, or if only the owner's machine may publish edits to
+        this page.
         """
         if request.append is not None:
             # Two lines that are added at once would conflict.
@@ -376,12 +379,14 @@ class Items:
         return await self.build_publish_reply(signed_draft.record, collect_warnings)
 
     async def show_comment(self, ref: str) -> CommentShape:
+        """Return the comment that `ref` names. Raise DomainError if `ref` is no comment, or has moved."""
         view = self._people.view
 
         def read_comment(db: sqlite3.Connection) -> CommentShape:
             stored = find_record(db, ref)
             if is_old_id(db, ref):
-                # Earlier commands ask this first. After "no comment" they would retract the new item.
+                # Older `pkn` commands call this before they retract. If told "no comment", they would retract
+                # the new item.
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(stored.record.item_id)})
                 raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", step)
             if not isinstance(stored.record.body, Comment):
@@ -403,7 +408,10 @@ class Items:
         return await self._env.store.read(lambda db: resolve_trashed_title(db, ref))
 
     async def list_items(self, list_filter: ListFilter, *, with_folders: bool = True) -> ItemList:
-        """List items. Without `with_folders`, the trash lacks those that went there with a folder."""
+        """List one page of the items that match a filter.
+
+        Without `with_folders`, a list of the trash omits the items that were trashed with their folder.
+        """
         view, holders = self._people.view, self._holders()
 
         def read_page(db: sqlite3.Connection) -> ItemList:
@@ -418,7 +426,7 @@ class Items:
                     before=_parse_cursor(list_filter.cursor),
                     with_folders=with_folders,
                 )
-            # Passers-by follow all others, so a cursor says in which part the list goes on.
+            # Strangers' items follow all others, so a cursor says in which part the list continues.
             strangers = tuple(item_counts_by_author(db).keys() - view.known_people)
             store_filter = replace(_build_store_filter(db, list_filter, view, self._env), strangers=strangers)
             read = partial(find_texts_to_review, view=view) if list_filter.unconfirmed else list_items
@@ -570,7 +578,7 @@ class Items:
         )
 
     async def find_comment_page(self, ref: str, comment: str) -> int:
-        """Return the page number of `comment` in an item's paginated comments, or 1 if it is not found."""
+        """Return the number of the page of an item's comments that has a comment, or 1 if not found."""
 
         def find_page(db: sqlite3.Connection) -> int:
             try:
@@ -596,7 +604,10 @@ class Items:
         return await self._env.store.read(lambda db: find_playables(db, items))
 
     async def duration_ms(self, item: str) -> int | None:
-        """Return the length of a recording. Earlier releases did not state it, so the file tells it too."""
+        """Return the length of a recording, read from its file if the record does not state it.
+
+        Earlier releases did not store the length in the record.
+        """
         version = await self._env.store.read(lambda db: current_version(db, parse_cid(item)))
         if version is None:
             return None
@@ -616,6 +627,11 @@ class Items:
         hidden: bool = False,
         saves: bool = False,
     ) -> PayloadContent:
+        """Open a byte range of an item's content. Concurrent versions of a text are merged.
+
+        `hidden` includes the user's `<!-- -->` comments. `saves` means that the caller may save the bytes as
+        a file.
+        """
         version, merged_text = await fetch_for_display(self._env.store, self.contents, ref, timeout_s)
         if merged_text is None and not version.head:
             # An earlier text may stand in for one that has not arrived.
@@ -651,6 +667,7 @@ class Items:
         return await self._env.store.read(count_tags)
 
     def warn_of_location(self, draft: UnsignedVersion) -> tuple[str, ...]:
+        """Return a warning if a picture or video to be shared may still reveal its GPS location."""
         if draft.audience == PRIVATE or draft.keep_metadata or self._publisher.keep_metadata:
             return ()
         return (_LOCATION_WARNING,) if retains_location(draft.parsed) else ()

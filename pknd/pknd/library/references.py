@@ -75,7 +75,7 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
 
 
 def resolve_trashed_title(db: sqlite3.Connection, ref: str) -> str:
-    """Turn the title of an item in the trash into its id. Anything else stays as it was typed."""
+    """Return the id of the trashed item whose title is `ref`. Return any other `ref` unchanged."""
     version = _find_by_title(db, ref, trashed=True)
     return ref if version is None else cid_text(version.record.item_id)
 
@@ -117,10 +117,10 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
 
 
 def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -> StoredRecord | None:
-    # Nobody can take the place of a missing item by a title that is its id.
+    # An item whose title is the id of a missing item must not be found in that item's place.
     is_id = without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
     matches = [] if is_id else items_with_title(db, " ".join(ref.split()), trashed=trashed)
-    # The copy that went with an answer has its note's title.
+    # An enclosure, the copy of a note that was sent as an answer, has that note's title.
     matches = [match for match in matches if not is_enclosure(match.record)] or matches
     if len(matches) > 1:
         raise DomainError(
@@ -133,6 +133,7 @@ def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -
 
 
 def _title_candidate(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
+    """Describe an item by its folder, author and audience, to tell it from others with the same title."""
     record = version.record
     audience = record.audience or "public"
     profile = current_record(db, record.author, "profile")
@@ -193,10 +194,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
 
 
 def find_version(db: sqlite3.Connection, any_version: StoredRecord, ref: str) -> StoredRecord:
-    """Find a version of the same item as `any_version`, by its number or id.
-
-    Raises DomainError if there is none.
-    """
+    """Find a version of the same item as `any_version`, by number or id, or raise DomainError."""
     number = ref.strip().removeprefix(VERSION_MARK)
     if number.isdecimal():
         return _find_numbered_version(
@@ -213,7 +211,7 @@ def find_version(db: sqlite3.Connection, any_version: StoredRecord, ref: str) ->
 
 
 def find_previous_version(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
-    """Return the version that `version` replaces. Raises DomainError if this machine has none."""
+    """Return the predecessor that a version replaces. Raise DomainError if this machine has none."""
     parents = (get_record(db, cid) for cid in version.record.replaces)
     previous = next((parent for parent in parents if parent is not None), None)
     if previous is None:
@@ -289,6 +287,7 @@ def _find_first_version(db: sqlite3.Connection, any_version: StoredRecord) -> St
 
 
 def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
+    """Return an item's current version if `version` is its first, whose id also names the item."""
     if not version.record.is_item or version.record.item is not None:
         return version
     state = state_of(db, version.record.id)
@@ -303,6 +302,7 @@ def _id_candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
 
 
 def id_range(ref: str) -> tuple[bytes, bytes]:
+    """Return the lowest and highest id that begin with a typed prefix. Raise DomainError if it is invalid."""
     text = ref.strip().removeprefix("pkn:").lower()
     if not all(char in _BASE32_ALPHABET for char in text):
         raise DomainError(

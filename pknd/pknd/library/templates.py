@@ -1,4 +1,4 @@
-"""A team's new pages that begin with another page: from a template, or as a copy."""
+"""Creation of a team's new page from another page, as a template or as a copy."""
 
 from __future__ import annotations
 
@@ -23,20 +23,22 @@ _FETCH_SECONDS = 10.0
 
 
 class Templates:
+    """Service that drafts and publishes new pages with the text and tags of an existing page."""
+
     def __init__(self, env: Environment, items: Items, shelf: Shelf) -> None:
         self._env = env
         self._items = items
         self._shelf = shelf
 
     async def fetch_template(self, ref: str) -> ItemDetail:
-        """Fetch the text to begin with, or raise DomainError."""
+        """Fetch the page to use as a template. Raise DomainError if its text is missing or too long."""
         template = await self._items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
         if template.text is None or template.text_state is not TextState.WHOLE:
             raise DomainError(ErrorCode.CONFLICT, "a copy needs a text that is here and not too long")
         return template
 
     async def draft_page(self, template: ItemDetail, request: FromTemplateRequest) -> PublishRequest | None:
-        """Draft the new page. Return None if some of its readers cannot read `template`."""
+        """Draft a new page from `template`. Return None if some of its readers cannot read the template."""
         circle = request.circle or template.audience
         if not template.in_circle or template.audience not in self._shelf.template_sources(circle):
             return None
@@ -69,7 +71,10 @@ def _title_with_date(title: str, now: int) -> str:
 
 
 def _portable_text(template: ItemDetail) -> str:
-    """Return a text without its title, and with ids for the paths that only its own record explains."""
+    """Return a template's text without its title heading, and with item ids in place of link paths.
+
+    Only the template's own record says where those paths lead.
+    """
     text = re.sub(
         rf"\A\s*#[ \t]+{re.escape(template.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", template.text or ""
     )

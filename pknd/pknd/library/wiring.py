@@ -50,6 +50,8 @@ _QUOTE_FETCH_SECONDS = 5.0
 
 
 class LibraryWing:
+    """Container of the library subsystem's services and background loops."""
+
     def __init__(self, storage: StorageWing, social: SocialWing, network: NetworkWing) -> None:
         env, config, people = storage.env, storage.config, social.people
         channel, sync, fetcher = network.channel, network.sync, network.fetcher

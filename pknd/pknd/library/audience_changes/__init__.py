@@ -1,1 +1,1 @@
-"""Changing who can read an item."""
+"""Audience changes, which give an item other readers by replacing it with a copy."""

@@ -34,7 +34,7 @@ class FolderMove:
     new_path: str
     items: tuple[ItemState, ...]
     copies: Mapping[Cid, EarlierCopy]
-    """The copies that the target has already, by their originals. A move ignores them."""
+    """Copies that the target circle already has, by the ids of their originals. A move ignores them."""
 
     def target_path(self, path: str | None) -> str:
         """Return the path that this folder, or one of its subfolders, will have in the target circle."""
@@ -45,10 +45,7 @@ class FolderMove:
 def plan_folder_move(
     db: sqlite3.Connection, typed_path: str, request: ReadersRequest, view: PeopleView
 ) -> FolderMove:
-    """Look up the folder at the path `typed_path`, with its items.
-
-    Raise DomainError if it cannot be moved.
-    """
+    """Plan the move of the folder at `typed_path`, with its items. Raise DomainError if it cannot move."""
     source, target = find_managed_circle(view, request.circle or "").id, find_audience(view, request.audience)
     if target not in view.circles or target == source:
         raise DomainError(ErrorCode.BAD_REQUEST, "a folder can only go to another team", "name one of yours")
@@ -57,7 +54,7 @@ def plan_folder_move(
             ErrorCode.BAD_REQUEST, "everything in a folder keeps its kind", "leave the kind out"
         )
     path = checked_folder(typed_path)
-    # The names of the folders above it are the old circle's.
+    # The names of its parent folders belong to the old circle, so they are not copied.
     new_path = TOP + split_path(path)[1] if request.folder is None else checked_folder(request.folder)
     folder = FolderMove(source, target, path, new_path, (), {})
     source_items, target_items = (

@@ -1,4 +1,4 @@
-"""The copies that another circle has of a folder's items, and whether they are outdated (SPEC, Pages)."""
+"""Lookup of the copies of a folder's items in another circle, and of their changes (SPEC, Pages)."""
 
 from __future__ import annotations
 
@@ -24,14 +24,16 @@ from pknd.storage.store.records.states import state_of
 
 @value_class
 class EarlierCopy:
+    """Existing copy of an item in another circle, which copying the folder again may update."""
+
     state: ItemState
     base: StoredRecord | None
     """The last version that came from the original. An update replaces it, and so merges with edits."""
     has_later_erasure: bool = False
-    """A later version was erased. It may have been an update, whose words must not return."""
+    """Whether a version after `base` was erased. It may have been an update, whose words must not return."""
 
     def skip_reason(self, view: PeopleView) -> str | None:
-        """Say why the copy gets no update."""
+        """Return the reason why the copy cannot be updated, or None if it can."""
         if self.state.is_trashed:
             return "the copy was deleted there"
         if self.state.max_level or self.has_later_erasure:
@@ -44,7 +46,10 @@ class EarlierCopy:
 def find_copies(
     db: sqlite3.Connection, target_paths: Mapping[Cid, str], circle: str, folder: str, view: PeopleView
 ) -> dict[Cid, EarlierCopy]:
-    """Find the copies that are or were `folder` a folder. `target_paths` has the folders for new ones."""
+    """Find a circle's copies of some items, among the items that are or were inside `folder`.
+
+    `target_paths` maps each original's id to the folder in which a new copy would be put.
+    """
 
     def is_candidate(state: ItemState) -> bool:
         # A user who has deleted a copy, and copies again, wants a new one.
@@ -115,7 +120,9 @@ def _is_within(path: str | None, folder: str) -> bool:
 def _find_copy_by_title(
     db: sqlite3.Connection, original: ItemState, target_path: str, same_title_items: Sequence[ItemState]
 ) -> EarlierCopy | None:
-    """Find a copy without `source`: release 0.5 wrote none, and an erasure of words drops it.
+    """Find a copy that does not name its original in `source`, by its title and folder.
+
+    Release 0.5 wrote no `source`, and an erasure of words drops it.
 
     A title alone prevents a second copy, but does not allow an update.
     """

@@ -1,4 +1,4 @@
-"""The records that end the originals of an audience change, and keep their history and signatures."""
+"""Records that close or delete the originals after an audience change, and save history and signatures."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from pknd.storage.store.records.states import state_of
 
 
 def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:
-    """Expect that nothing changes which a plan copies or deletes."""
+    """List the checks that nothing which a plan copies or deletes has changed by the time of the commit."""
     carried_annexes = [annex.record.item_id for annex in plan.annexes.to_copy] if plan.annexes else []
     deleted = {*plan.retracted, *plan.erased, *carried_annexes}
     read_items = {plan.item.id, *(attachment.id for attachment in plan.attachments), *deleted}
@@ -56,7 +56,7 @@ def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[P
 def plan_leftover_attachments(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView
 ) -> list[AttachmentPlan]:
-    """Decide on the files of the retracted items that do not move along, such as those of old versions."""
+    """Plan what happens to retracted items' attachments that do not move, such as those of old versions."""
     ending_items = [
         replaced.id for replaced in (plan.item, *plan.attachments) if replaced.fate is not OriginalFate.STAYS
     ]
@@ -73,7 +73,7 @@ def draft_closing_versions(
     plan: AudienceChangePlan,
     copies: Mapping[Cid, Record],
 ) -> list[UnsignedVersion]:
-    """Draft the notices, the annexes, and the private notes with the history of what is deleted."""
+    """Draft the move notices, the annexes, and the private notes that save the deleted items' history."""
     drafts, page = list[UnsignedVersion](), copies[plan.item.id].item_id
     if (annexes := plan.annexes) is not None:
         drafts += annex_drafts(db, env, people, plan.item.id, page, annexes.audience)
@@ -96,6 +96,7 @@ def draft_closing_versions(
 def plan_deletions(
     db: sqlite3.Connection, retracting: Retractor, people: PeopleView, plan: AudienceChangePlan
 ) -> Iterator[Deletion]:
+    """Yield the erasures and retractions of the originals, and of the annexes that were copied."""
     for annex in plan.annexes.to_copy if plan.annexes else ():
         state = state_of(db, annex.record.item_id)
         yield plan_deletion(db, annex, state, people, DeletionMode.ERASE) or retracting.draft_retraction(

@@ -1,7 +1,7 @@
-"""Loop that takes back the user's edits which missed a move to more readers (SPEC, Records, Moved items).
+"""Background loop that withdraws the user's edits which missed their item's move to more readers.
 
-Such an edit is a head beside the notice, and would keep the old item alive. It was not written for the new
-readers, so it becomes a private draft.
+Such an edit is a second head beside the move notice, and would keep the old item alive. It was not written
+for the new readers, so it becomes a private draft (SPEC, Records, Moved items).
 """
 
 from __future__ import annotations
@@ -38,12 +38,14 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
 _ARRIVAL_SECONDS = 10.0
-"""Longest wait for a new item. A mailbox never brings a public item."""
+"""Longest wait for the item that replaces a moved one. A mailbox never brings a public item."""
 _CATCH_UP_SECONDS = 60.0
 """Longest wait for the records of peers. The old item is listed meanwhile."""
 
 
 class MissedNotices:
+    """Service that turns the user's edits which missed a move notice into private drafts or copies."""
+
     def __init__(self, env: Environment, publisher: Publisher, erasing: ErasureService) -> None:
         self._env, self._publisher, self._erasing = env, publisher, erasing
 
@@ -120,7 +122,7 @@ class MissedNotices:
         )
 
     def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:
-        """Keep a file, or a text whose new item the user does not have."""
+        """Draft a private copy of a missed version: a file, or a text whose new item the user lacks."""
         copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
         parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
         return replace(copy, parsed=parsed).with_fields(was=(), handle=None)

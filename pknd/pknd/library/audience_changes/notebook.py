@@ -1,4 +1,4 @@
-"""Makes the user's notes for trusted people private, before an invitation hands them to a new friend."""
+"""Service that makes notes for trusted people private, before an invitation gives them to a new friend."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ from pknd.storage.store.records.lookup import ItemFilter, list_items
 
 
 class TrustedNotes:
+    """Service that makes private all the items which the user has shared with trusted people."""
+
     def __init__(self, env: Environment, people: People, audience_changer: AudienceChanger) -> None:
         self._env = env
         self._people = people

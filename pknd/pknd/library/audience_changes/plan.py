@@ -1,4 +1,4 @@
-"""Plans what to copy and delete when the user changes who can read an item."""
+"""Planning of what to copy and delete when the user changes who can read an item."""
 
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ def plan_audience_change(
     people: PeopleView,
     folder: FolderMove | None = None,
 ) -> AudienceChangePlan:
-    """Plan what to copy and delete so that the item `version` gets the readers that `request` names.
+    """Plan what to copy and delete so that the item of `version` gets the readers that `request` names.
 
     `folder` is given when the item moves to another circle as part of a whole folder.
     """
@@ -196,7 +196,7 @@ def plan_audience_change(
         else set()
     )
     attachment_ids = {attachment.id for attachment in attachments}
-    # The others were found by name among the user's items, perhaps for a link that a colleague wrote.
+    # Other links were resolved by name among the user's items, perhaps for a link that a colleague wrote.
     explicit_links = {cid for head in item.heads for cid in linked_ids(db, head.record)}
     targets: dict[str, bytes] = {}
     unreadable: dict[Cid, StoredRecord] = {}
@@ -213,12 +213,13 @@ def plan_audience_change(
             new_audience, readers, people
         ):
             unreadable[cid] = target
-            # An own draft may follow later. Of a circle's items the new readers get not even an id.
+            # The user's own draft may be shared later. The new readers get not even the id of a circle's
+            # item.
             is_draft = is_own(target_state := state_of(db, cid), people.me) and target_state.circle is None
             targets[href] = (
                 short_id(cid) if is_draft and cid in explicit_links else _link_target_by_name(href)
             )
-    # The names of a circle's folders are the circle's.
+    # A circle's folder names are not revealed to a wider audience.
     path = None if is_wider and name_in(old_audience) is not None else state.path
     path = (
         (checked_optional_folder(request.folder) or path)
@@ -256,14 +257,13 @@ def plan_audience_change(
 def _needs_admin(
     db: sqlite3.Connection, state: ItemState, new_audience: str, request: ReadersRequest, people: PeopleView
 ) -> bool:
-    """Tell whether a move to the audience `new_audience` needs admin rights, because others wrote in the
-    item.
+    """Tell whether a move to `new_audience` needs admin rights, because others wrote in the item.
 
     Raises DomainError if the user may not make that move, or has not confirmed it.
     """
     is_allowed = is_admin(state, people) and new_audience in people.circles and new_audience != state.circle
     if is_own(state, people.me):
-        # Without `others` the owner of a single item gets what earlier releases did.
+        # Without `others`, an owner's move of a single item works as in earlier releases.
         if not (is_allowed and (request.others or request.circle) and has_other_authors(db, people, state)):
             return False
     elif new_audience == state.circle and request.kind in (None, state.kind):
@@ -299,9 +299,7 @@ def _list_erased_ids(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, .
 def _plan_circle_attachments(
     db: sqlite3.Connection, note: ItemState, linked: Sequence[Cid], new_audience: str, erased: Collection[Cid]
 ) -> list[ReplacedItem]:
-    """Choose the attachments to copy when a note moves to the circle `new_audience`, including other
-    members'.
-    """
+    """Choose the attachments to copy when a note moves to another circle, including other members'."""
     attachments = []
     for cid in dict.fromkeys(linked):
         version, place = current_version(db, cid), place_of(db, cid)
@@ -369,6 +367,7 @@ def _decide_fate(
 def _list_retracted_ids(
     db: sqlite3.Connection, replaced: ReplacedItem, new_audience: str, people: PeopleView
 ) -> list[Cid]:
+    """List the ids to retract for one replaced item, including those left by its earlier audience changes."""
     candidates = (
         [] if replaced.fate is OriginalFate.STAYS else [replaced.version, *earlier_notices(db, replaced.id)]
     )
@@ -396,7 +395,7 @@ def _plan_attachments(
             or (attachment.is_standalone and not is_embedded)
         ):
             continue
-        # Private notes can show the shared one, and only that one can follow its file.
+        # Private notes can embed the shared copy, and only that copy can follow its source file.
         is_needed = attachment.new_audience is not None and (
             attachment.is_standalone or attachment.audience != PRIVATE
         )
@@ -434,7 +433,7 @@ def _check_origin(
 def _check_file_audience(
     db: sqlite3.Connection, item: Cid, new_audience: str, people: PeopleView, *, is_wider: bool
 ) -> None:
-    """Raise DomainError if an item was imported from a file that names an audience other than `new_audience`.
+    """Raise DomainError if an item's source file names an audience other than `new_audience`.
 
     The next import of that file would undo the change of audience.
     """

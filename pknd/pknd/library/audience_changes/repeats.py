@@ -30,6 +30,8 @@ _CATCH_UP_SECONDS = 60.0
 
 
 class RepeatedAudienceChanges:
+    """Service that makes items private again if restoring a backup lost their private copies."""
+
     def __init__(self, env: Environment, audience_changer: AudienceChanger) -> None:
         self._env = env
         self._audience_changer = audience_changer

@@ -1,4 +1,4 @@
-"""Changes who can read an item. An item's audience is fixed, so a copy with a new id replaces the item."""
+"""Change of who can read an item. An item's audience is fixed, so a copy with a new id replaces it."""
 
 from __future__ import annotations
 
@@ -70,10 +70,12 @@ from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
 _MAX_SCANNED_BYTES = 8 * 1024 * 1024
-"""Larger files are not scanned for keys and passwords."""
+"""Size of the largest file that is scanned for keys and passwords."""
 
 
 class AudienceChanger:
+    """Service that gives an item, or a circle's whole folder, a new audience."""
+
     def __init__(
         self, env: Environment, publisher: Publisher, items: ItemService, deleting: DeletionService
     ) -> None:
@@ -82,7 +84,7 @@ class AudienceChanger:
         self._items = items
         self._deleting = deleting
         self._change_lock = asyncio.Lock()
-        """Serializes changes, so that a double click does not change the audience twice."""
+        """Lock that serialises changes, so that a double click does not change the audience twice."""
 
     async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
         """Change an item's audience, and describe the consequences. A dry run only describes them."""
@@ -163,7 +165,7 @@ class AudienceChanger:
         return replace(reply, plan=lines, moved=tuple(moved), left=tuple(unmoved))
 
     def _is_copy_current(self, plan: AudienceChangePlan) -> bool:
-        """Tell whether an earlier copy has got all that the plan would bring. Blocking."""
+        """Tell whether an earlier copy already has everything that the plan would copy. Blocking."""
         files = {
             attachment.id: attachment.existing_copy.record.item_id
             for attachment in plan.attachments
@@ -226,6 +228,7 @@ class AudienceChanger:
         return await self._items.build_publish_reply(record, lambda _: (*content_warnings(parsed), *notes))
 
     async def _require_confirmation(self, plan: AudienceChangePlan) -> None:
+        """Raise DomainError if the plan adds readers or deletes history, which the user must confirm."""
         for replaced in (plan.item, *plan.attachments):
             title = repr(require_item_body(replaced.version).title)
             check_widening(self._publisher.people, title, replaced.audience, plan.audience, confirmed=False)
@@ -307,7 +310,8 @@ class AudienceChanger:
         )
         if (source := body.derived_from) is not None:
             origin = store.read_blocking(lambda db: get_record(db, source))
-            # Only an own origin may be hidden from the new readers. Another's limits later changes too.
+            # Only the user's own origin may be hidden from the new readers. Another author's origin also
+            # limits later audience changes.
             if (
                 origin is None
                 or origin.record.author != people.me
@@ -345,7 +349,10 @@ class AudienceChanger:
 
 
 def _check_scope(plan: AudienceChangePlan, scopes: set[object]) -> None:
-    """Refuse a further plan that shares or deletes other things than the first, which has the user's yes."""
+    """Refuse a repeated plan that shares or deletes other items than the first, which the user confirmed.
+
+    `scopes` collects what each plan of this change affects.
+    """
     scopes.add(frozenset((replaced.id, replaced.fate) for replaced in (plan.item, *plan.attachments)))
     if len(scopes) > 1:
         problem = "it has just got other writers or files, so its readers were not changed"

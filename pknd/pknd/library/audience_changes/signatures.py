@@ -1,4 +1,4 @@
-"""Plans where a page's signatures and comments go when a move deletes its original (SPEC, Sign-offs)."""
+"""Plans for a page's signatures and comments when a move deletes its original (SPEC, Sign-offs)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 @value_class
 class AnnexPlan:
-    """The new annexes are for `audience`: the section, or the user alone."""
+    """Plan for the annexes, the files that preserve a moved page's signatures and comments.
+
+    The new annexes are for `audience`, which is the target section or the user alone.
+    """
 
     audience: str
     new_readers: frozenset[AuthorId]
@@ -30,7 +33,10 @@ class AnnexPlan:
 def plan_annexes(
     db: sqlite3.Connection, state: ItemState, new_audience: str, people: PeopleView, *, is_agreed: bool
 ) -> AnnexPlan | None:
-    """Plan the annexes for the audience `new_audience`. `is_agreed` is the user's yes to new readers."""
+    """Plan the annexes of a page that moves to `new_audience`. Return None if it needs none.
+
+    `is_agreed` means that the user has agreed to show the signatures and comments to new readers.
+    """
     if (source_circle := people.circles.get(state.circle or "")) is None:
         return None
     earlier_annexes = [
@@ -47,7 +53,7 @@ def plan_annexes(
     members_with_history = {member for member in members if source_circle.has_past(member)}
     new_readers = people.readers(new_audience) - members_with_history if is_section else frozenset()
     audience = new_audience if is_section and (is_agreed or not new_readers) else PRIVATE
-    # They hold the signed text, so they must not stay with people who lose the page.
+    # Annexes contain the signed text, so they must not stay with people who lose the page.
     must_move = audience != PRIVATE or not members <= people.readers(new_audience)
     to_copy = [
         annex

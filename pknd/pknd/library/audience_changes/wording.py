@@ -1,4 +1,4 @@
-"""Tells the user what will happen if they change who can read an item."""
+"""Messages that tell the user what will happen if they change who can read an item."""
 
 from __future__ import annotations
 
@@ -54,6 +54,7 @@ _REFERENCE_CHARS = 10
 def describe_item_change(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int
 ) -> Iterator[str]:
+    """Yield the sentences that tell the user what one item's audience change will do."""
     item = plan.item
     old_readers = describe_audience(people, item.audience)
     title, is_copy = _format_titles([item.version]), item.fate is OriginalFate.STAYS
@@ -120,6 +121,7 @@ def describe_folder_move(
     people: PeopleView,
     now: int,
 ) -> Iterator[str]:
+    """Yield the sentences that tell the user what moving or copying a folder to another circle will do."""
     old_readers, new_readers = (
         describe_audience(people, folder.source),
         _audience_with_members(people, folder.target),
@@ -188,7 +190,7 @@ def describe_folder_move(
 def _describe_updates(
     folder: FolderMove, plans: Sequence[AudienceChangePlan], up_to_date_count: int, people: PeopleView
 ) -> Iterator[str]:
-    """Say what becomes of a folder's earlier copies. `up_to_date_count` of them need no update."""
+    """Describe what happens to a folder's earlier copies, of which `up_to_date_count` need no update."""
     if updates := [(plan.item, plan.base.record.id) for plan in plans if plan.base]:
         new_readers, titles = (
             _audience_with_members(people, folder.target),
@@ -401,7 +403,7 @@ def _annexed_remarks(
 ) -> Iterator[Record]:
     """Yield the remarks that a section gets a copy of.
 
-    They are no loss, so only `_describe_annexes` names them.
+    They are not lost, so only `_describe_annexes` mentions them.
     """
     for plan in plans:
         if plan.annexes and plan.annexes.audience != PRIVATE:

@@ -22,7 +22,7 @@ _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _MIN_MATCH_RATIO = 0.65
 _MAX_EXTRA_PHRASES = 20
-"""A matching text may be twice as long as the indexed text, plus this many phrases.
+"""Number of phrases by which a matching text may exceed twice the length of the indexed text.
 
 A longer text has only used the indexed text as a template.
 """

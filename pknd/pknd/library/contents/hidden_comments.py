@@ -1,4 +1,4 @@
-"""Keeps an author's hidden comments, such as `<!-- -->`, out of the text that readers get."""
+"""Removal and restoration of an author's hidden comments, such as `<!-- -->`, which readers must not get."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def split_hidden_comments(
 ) -> tuple[bytes, list[Insertion]]:
     """Separate a text's hidden comments, such as `<!-- -->`, from the part that readers get.
 
-    `legacy_rules` also takes out all that pkn 0.4.0 took for a comment.
+    `legacy_rules` also removes everything that pkn 0.4.0 treated as a comment.
     """
     text = data.decode("utf-8", "surrogateescape")
     shared, comments, position = bytearray(), [], 0
@@ -69,7 +69,7 @@ def strip_hidden_comments(
         CaptureError: the file cannot be read.
     """
     path = parsed.path
-    # A large text in another encoding is captured as bytes.
+    # A large text in another encoding was read as bytes, so its type comes from its file name.
     media_type = text_media_type(path.name) if path is not None and parsed.text is None else parsed.media_type
     if media_type not in (MARKDOWN, HTML):
         return parsed, []
@@ -115,7 +115,7 @@ def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
 
 
 def find_legacy_comments(parsed: ParsedContent) -> set[bytes]:
-    """Collect the passages that pkn 0.4.0 hid, and that are no comments today."""
+    """Collect the passages that pkn 0.4.0 hid as comments, and that no longer count as comments."""
     text = (parsed.text or "") if parsed.media_type == MARKDOWN else ""
     spans = legacy_comment_spans(text)
     if not spans:
@@ -151,7 +151,7 @@ def restore_hidden_comments(db: sqlite3.Connection, record: Record, text: str) -
 def restore_own_comments(
     db: sqlite3.Connection, files: BlockFiles, version: StoredRecord, text: str, me: AuthorId
 ) -> str:
-    """Put the user's hidden comments, such as `<!-- -->`, back into a shared text."""
+    """Put the user's hidden comments, such as `<!-- -->`, back into the text of a version by any author."""
     if version.record.author == me:
         return restore_hidden_comments(db, version.record, text)
     return with_earlier_comments(db, files, [version], text, me)
@@ -194,7 +194,8 @@ def copy_hidden_comments(original: str, changed: str, media_type: str | None) ->
 
 
 def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: str | None) -> str | None:
-    # A comment that has come to lie in code would be published with the next edit.
+    """Insert hidden comments at their offsets, or else at the top. Return None if neither hides them."""
+    # A comment that ends up inside code would be published with the next edit.
     for insertions in (
         sorted(comments, key=lambda insertion: insertion[0]),
         [(0, _comment_as_line(comment)) for _, comment in comments],

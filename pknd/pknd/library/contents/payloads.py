@@ -90,7 +90,7 @@ def plan_payload(
 
 def is_content_of(parsed: ParsedContent, payload: Payload, *, verbatim: bool) -> bool:
     """Tell whether a file or text is the same as some already published content. Blocking."""
-    # Sealed under the same key, the same content has the same name.
+    # Encrypted under the same key, the same content has the same id.
     key = payload.key
     try:
         # Unless `verbatim` is set, camera metadata and hidden comments do not count.

@@ -164,7 +164,7 @@ class Media:
         payload = item.payload if isinstance(item, Item) else None
         if payload is None or not has_media_facts(payload.type):
             return None
-        # The id of a record, not of its content: that of a sealed one is another each time anyway.
+        # The key is the record's id, since encrypted content gets a different id each time anyway.
         slot: Slot[tuple[_Result | None]] = cache.slot(version.record.id)
         if (cached := slot.value) is None:
             if not await self._store.read(lambda db: is_complete(db, version.rowid)):
@@ -230,7 +230,10 @@ def _with_recognised_words(
 
 
 def _recognition_outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
-    """Tell what came of a file. Another computer may have read what this one could not."""
+    """Return the outcome of recognising a file's words, or None if there is none yet.
+
+    Another machine may have recognised what this one could not.
+    """
     if words.has_gaps or (job.problem and not words.is_complete):
         return RecognitionOutcome(UNREADABLE, job.problem or ILLEGIBLE_PART)
     if job.no_words and not words.paragraphs:

@@ -32,7 +32,7 @@ _RESTORE_FILE_HINT = "put the file back, or import it as it is now"
 _PROGRESS_INTERVAL_SECONDS = 0.1
 """Seconds between two progress reports."""
 _MIN_COUNTED_WAIT_SECONDS = 0.01
-"""A shorter wait only starts the download, and does not count as the one wait for a text."""
+"""Longest timeout that only starts a download, without using up the one wait of `download_optional`."""
 _OFFLINE_WAIT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MAX_TIMED_OUT_IDS = 1000
@@ -40,7 +40,7 @@ _MAX_TIMED_OUT_IDS = 1000
 
 
 class ContentReader:
-    """Reads the contents of items, and downloads the missing parts from peers."""
+    """Reader of items' contents, which downloads the missing parts from peers."""
 
     def __init__(
         self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
@@ -81,7 +81,7 @@ class ContentReader:
         return has_arrived
 
     def failure_reason(self, version: StoredRecord) -> str:
-        """Say why a go-between did not bring an item's content, if one was asked."""
+        """Return why a proxying peer could not supply an item's content, or "" if no reason is known."""
         return self._fetcher.friend_problems.get(version.record.id, "")
 
     async def require(self, version: StoredRecord, timeout_s: float) -> None:
@@ -212,7 +212,8 @@ class ContentReader:
                             and version.record.author in self._online()
                         )
                 if walk.wanted is not None:
-                    # Once each: a disk may spoil whatever is written to it.
+                    # Fetch each block again only once, since a failing disk may damage whatever is written to
+                    # it.
                     if walk.wanted.cid in refetched_blocks or not await self._delete_damaged_blocks(version):
                         is_damaged = walk.wanted.cid in files.damaged_cids
                         if author_lacks and source_error is None and not is_damaged:

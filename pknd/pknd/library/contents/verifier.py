@@ -29,6 +29,8 @@ _RESTORE_FILE_HINT = (
 
 
 class Verifier:
+    """Service that checks stored records and their contents for damage."""
+
     def __init__(self, env: Environment) -> None:
         self._env = env
 

@@ -1,4 +1,4 @@
-"""Annexes: the files in which a page's signatures and comments outlast its move (SPEC, Sign-offs)."""
+"""Annexes, the files that preserve a page's signatures and comments when it moves (SPEC, Sign-offs)."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def shared_remarks(db: sqlite3.Connection, state: ItemState, now: int) -> list[R
 
 
 def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[StoredRecord], list[SignOff]]]:
-    """Yield each signed text of a page whose versions are held, with its sign-offs."""
+    """Yield the versions and the sign-offs of each signed text of a page, if all its versions are stored."""
     circle = state_of(db, item).circle
     for base, sign_offs in _group_by_text(
         sign_off for sign_off in sign_offs_on(db, item) if sign_off.record.audience == circle
@@ -88,7 +88,7 @@ def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[Store
 def annex_drafts(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old_id: Cid, new_id: Cid, audience: str
 ) -> list[UnsignedVersion]:
-    """Draft the annexes that the page `new_id` still lacks. It replaces `old_id`."""
+    """Draft the missing annexes of the page `new_id`, from the sign-offs and comments of `old_id`."""
     state, drafts = state_of(db, old_id), list[UnsignedVersion]()
     labels = dict[frozenset[Cid], str]()
     for signed_versions, sign_offs in signed_texts(db, old_id):
@@ -120,7 +120,7 @@ def annex_drafts(
 def draft_signature_copies(
     db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[SavedRecord]
 ) -> list[UnsignedVersion]:
-    """Draft the asker's private files of the signatures on texts that a writer has deleted."""
+    """Draft private files with the signatures on deleted texts, for the user who asked for them."""
     versions_by_id, drafts = (
         {backup.record.id: backup.record for backup in backups if backup.record.is_item},
         list[UnsignedVersion](),

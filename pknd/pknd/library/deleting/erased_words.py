@@ -63,7 +63,7 @@ class ErasedWorkFinder:
         self.lost_records = [
             backup.record for backup in backups if self._is_lost(backup) and backup.record.id not in safe_ids
         ]
-        """The user's deleted records, except those whose words are `safe_ids` elsewhere."""
+        """The user's deleted records, except those in `safe_ids`, whose text survives elsewhere."""
         self._deleted_versions = [
             backup.record for backup in backups if backup.record.is_item and self._is_lost(backup)
         ]
@@ -82,6 +82,7 @@ class ErasedWorkFinder:
         self._heads = {head.record.id: head.record for text in texts for head in text.versions}
 
     def deletion_of(self, record: Record) -> Record:
+        """Return the retraction or drop that deleted a record, or the record itself if none did."""
         return self._backups[self._backups[record.id].cause or record.id].record
 
     def retracted_texts(self) -> list[tuple[str, str]]:
@@ -207,9 +208,10 @@ class ErasedWorkFinder:
         }
 
     def _find_heirs(self) -> dict[Cid, list[int]]:
-        """Find others' current versions that have lines of the user's erased ones. Number their other lines.
+        """Find the heirs: other people's current versions that contain lines of the user's erased versions.
 
-        Nothing else would tell a later erasure that the user wrote part of such an heir.
+        Map each heir's id to the numbers of the lines that are not the user's. Nothing else would tell a
+        later erasure that the user wrote part of an heir.
         """
         heads = [head for head in self._heads.values() if self._me not in authors_of(head)]
         own_lines = set[str]()
@@ -231,6 +233,7 @@ class ErasedWorkFinder:
         return cause.author != self._me and "ended" in cause.extra
 
     def _is_heir(self, version: Record) -> bool:
+        """Tell whether another person's version is known to contain lines of the user's erased versions."""
         backup = self._backups.get(version.id)
         return (
             backup is not None and backup.borrowed_lines is not None and self._me not in authors_of(version)
@@ -318,6 +321,7 @@ class ErasedWorkFinder:
         return self._texts[cid]
 
     def _remark_text(self, remark: Record) -> str:
+        """Return the text that the author of a comment, suggestion or share wrote, without quotations."""
         body = remark.body
         if not isinstance(body, Comment):
             return body.note if isinstance(body, Share) else ""

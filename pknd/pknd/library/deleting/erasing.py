@@ -34,13 +34,15 @@ Deletion = Erasure | UnsignedRecord
 
 
 class ErasureService:
+    """Service that carries out erasure plans by signing and storing their records."""
+
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._store = env.store
         self._now = env.now
         self._publisher = publisher
 
     async def withdraw_late_versions(self, item: Cid, versions: Collection[Cid]) -> None:
-        """Delete those of the user's `versions` that are still late, for all members."""
+        """Delete the user's `versions` for all members, if they still count as having missed an erasure."""
         view = self._publisher.people
         state, stored_versions = await self._store.read(
             lambda db: (state_of(db, item), load_versions(db, versions))
@@ -50,7 +52,7 @@ class ErasureService:
             for version in stored_versions
             if version.record.id in state.late_versions and version.record.author == view.me
         )
-        # A writer's false level must not make colleagues delete their history.
+        # A false erasure level from another writer must not make colleagues delete their history.
         if (
             own_late_versions
             and may_edit(state, view)
@@ -68,7 +70,7 @@ class ErasureService:
         return records[-1].record if isinstance(records[-1], SignedDraft) else stored[-1][0]
 
     async def build_records(self, deletions: Iterable[Deletion]) -> list[SignedDraft | UnsignedRecord]:
-        """Make the records of some deletions, for one commit."""
+        """Build the records that carry out some deletions, so that they can be committed together."""
         records: list[SignedDraft | UnsignedRecord] = []
         for deletion in deletions:
             records += await self._erasure_records(deletion) if isinstance(deletion, Erasure) else [deletion]
@@ -113,7 +115,7 @@ def _draft_drops(
 ) -> list[UnsignedRecord]:
     state, survivor_id = plan.state, plan.survivor_id if new_version is None else new_version.id
     fields = plan_drops(state, plan.dropped, survivor_id, cleaned=new_level, ended=plan.ended)
-    # First, since a drop copies the words that count to the version that stays.
+    # The cleaned words go first, since a drop copies the valid recognised words to the surviving version.
     drafts = [*plan.redacted_words] + [
         UnsignedRecord(
             DROP, state.audience, state.item, dropped_ids, extra, use_older_keys=True, preconditions=()

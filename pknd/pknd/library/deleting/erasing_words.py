@@ -73,13 +73,16 @@ class WordSearchResult:
     spared_hits: tuple[WordHit, ...] = ()
     """The hits inside longer words, which stay."""
     is_partly_searched: bool = False
-    """It is a file that may have the words where pkn cannot see them."""
+    """Whether the item is a file that may contain the words where pkn cannot search for them."""
     may_have_pictures: bool = False
-    """Its typed text was searched. That may be only the stamp on a scan, or the caption of a screenshot."""
+    """Whether the item may contain pictures, which are not searched.
+
+    Only its typed text was searched. That may be only the stamp on a scan, or the caption of a screenshot.
+    """
 
 
 def search_texts(words: WordMatcher, texts: Iterable[tuple[str, str | None]]) -> WordSearchResult:
-    """Search some texts, each with the name of its place."""
+    """Search some texts for the words. Each text comes with a label for its hits, such as "title"."""
     spared_by_hit = {
         WordHit(place, hit.before, hit.words, hit.after): hit.is_spared
         for place, text in texts
@@ -176,7 +179,7 @@ def _plan_erasure(
     remarks: Sequence[Record],
 ) -> WordSearchResult:
     """Plan to erase the `versions` and `remarks` that have the words."""
-    # Erasing an edit whose text is on its way would take its other changes along.
+    # Erasing an edit whose text has not arrived would also lose its other changes.
     awaiting_text = [
         version for version in _unmerged_versions(db, state, versions) if texts[version.id] is None
     ]
@@ -241,7 +244,7 @@ def _plan_erasure(
 def _redact_recognised_words(
     db: sqlite3.Connection, state: ItemState, words: WordMatcher, dropped: Sequence[Record]
 ) -> tuple[UnsignedRecord, ...]:
-    """Draft a file's recognised words again, so that only the erased ones are lost."""
+    """Draft a file's recognised text again without the erased words, so that the rest is not lost."""
     ids = {record.id for record in dropped}
     if not ids or (version := current_version(db, state.item)) is None:
         return ()
@@ -262,7 +265,7 @@ def _redact_recognised_words(
 
 
 def _is_partly_searched(db: sqlite3.Connection, version: StoredRecord) -> bool:
-    """Tell whether a version's content was not searched whole. Recognition may miss words."""
+    """Tell whether a part of a version's content could not be searched. Recognition may miss words."""
     payload = body_of(version.record).payload
     if payload is None:
         return False
@@ -295,9 +298,9 @@ def _prepare_redacted_version(
 ) -> Callable[[Store], UnsignedVersion]:
     """Return a function that drafts a new version of the item, with "[erased]" in place of `words`.
 
-    `unmerged_texts` has the texts of unmerged concurrent versions that will be erased too.
-    Lines that only those texts have are appended to the new version, so that they are not lost.
-    Lines of the current text's `earlier_texts` versions are not: somebody has changed or deleted them since.
+    `unmerged_texts` has the texts of concurrent versions that will be erased too. Lines that only those texts
+    have are appended to the new version, so that they are not lost. Lines of `earlier_texts`, the current
+    text's earlier versions, are not appended, since a writer has changed or deleted them.
     """
     current_text = read_merged_text(db, files, state.text_merge)
     text = None
@@ -418,7 +421,7 @@ def _searchable_fields(record: Record, text: str | None) -> Iterator[tuple[str, 
 
 
 def _distinct_hits(hits: Iterable[WordHit]) -> tuple[WordHit, ...]:
-    """Leave out the lines that old versions repeat."""
+    """Remove duplicate hits, including the hits in old versions that repeat a current hit."""
     sorted_hits = sorted(dict.fromkeys(hits), key=lambda hit: hit.place == "old version")
     current = {replace(hit, place="old version") for hit in sorted_hits if hit.place != "old version"}
     return tuple(hit for hit in sorted_hits if hit not in current)

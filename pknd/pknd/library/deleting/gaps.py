@@ -1,4 +1,4 @@
-"""Spellings of "[erased]" that leave the Markdown around them as it was."""
+"""Spellings of the "[erased]" marker, called a gap, that keep the Markdown around it intact."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _BEFORE_EMPHASIS, _AFTER_EMPHASIS = (
 
 
 def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
-    """Yield the replacements for the sorted `spans` of a text."""
+    """Yield the (begin, end, replacement) edits that put "[erased]" in the sorted `spans` of a text."""
     verbatim = [
         (begin, end, GAP)
         for begin, end, kind in find_non_prose(text)

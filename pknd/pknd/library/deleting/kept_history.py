@@ -1,4 +1,4 @@
-"""Saves an item's old versions and comments in a private note before the item is deleted."""
+"""Private notes that save an item's old versions and comments before the item is deleted."""
 
 from __future__ import annotations
 
@@ -87,6 +87,7 @@ def history_drafts(
 
 
 def comment_section(comment: Record, text: str, name: str) -> str:
+    """Format a comment as a section of a Markdown note, with the whole diff if it is a suggestion."""
     # The text of a suggestion describes only its first changes.
     diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
     return _format_section("Comment", comment, text + diff, name)

@@ -76,12 +76,14 @@ class _SavePlan:
 
 
 class ErasedWorkSaver:
+    """Service that saves the user's text and files as private items when other people erase them."""
+
     def __init__(self, env: Environment, publisher: Publisher, retracting: Retractor) -> None:
         self._retracting = retracting
         self._env = env
         self._publisher = publisher
         self._is_waiting = False
-        """Whether saved records wait for the version that an erasure has left."""
+        """Whether an item cannot be handled until the version that survives its erasure has arrived."""
 
     async def run(self, sync: Sync) -> None:
         """Run the loop that saves the user's erased work as private items.

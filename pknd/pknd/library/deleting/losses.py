@@ -1,4 +1,4 @@
-"""The losses of a deleting act, and the signed versions that only an admin may delete."""
+"""Counts of what a deletion destroys, and the signed versions that only an admin may delete."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _LOSS_KIND_BY_MARK = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "r
 
 
 def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
-    """Count what is lost with some versions and remarks."""
+    """Count the versions, comments, signatures and so on that are lost if `records` are deleted."""
     losses, ids = set[tuple[str, Cid]](), {record.id for record in records}
     for record in filterfalse(is_recognised_part, records):
         if status_of(record) is not None:
@@ -61,6 +61,7 @@ def describe_losses(db: sqlite3.Connection, records: Collection[Record], view: P
 
 
 def format_authors(records: Iterable[Record], view: PeopleView) -> str:
+    """Name the authors of some records for a message, as in "you, Anna"."""
     people = {person for record in records for person in authors_of(record)}
     return ", ".join(filter(None, ("you" if view.me in people else "", view.join_names(people - {view.me}))))
 

@@ -91,7 +91,10 @@ class MissedEdits:
 
     @property
     def is_undecided(self) -> bool:
-        """Whether a version of the user may turn out late, once the version that stays has arrived."""
+        """Whether a version by the user may yet prove to have missed an erasure.
+
+        That is known only once the erasure's surviving version has arrived.
+        """
         if self.state.max_level <= self.state.level:
             return False
         survivor_history = self._history.upto(
@@ -115,7 +118,7 @@ class MissedEdits:
         return [draft for edit in edits if edit.head in undrafted and (draft := self.draft_of(edit))]
 
     def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
-        """Make the draft of an edit, unless that is no text."""
+        """Make a private draft from a missed edit. Return None if the edit has no readable text."""
         db, base_content = self._db, self._merged_content(edit.bases)
         if (edited_content := self._merged_content([edit.head])) is None:
             return None
@@ -152,7 +155,7 @@ class MissedEdits:
         }
 
     def find_stranded_files(self, people: PeopleView) -> list[AttachmentPlan]:
-        """List the files that only missed edits show, if the user has lost their page."""
+        """List the attachments that only missed edits embed, if the user has lost their page."""
         # The files of a draft of the successor are made private with that draft.
         if self._successor is not None or not (self.state.ended or self.has_moved):
             return []
@@ -173,7 +176,10 @@ class MissedEdits:
         return stranded
 
     def _merged_content(self, versions: Sequence[Cid]) -> DraftContent | None:
-        """Merge some versions. A single one gets the user's hidden comments back."""
+        """Return the merged content of some versions, or None if that fails.
+
+        A single version gets the user's hidden comments back.
+        """
         if not versions or any(self._text(cid) is None for cid in versions):
             return None
         if len(versions) == 1:
@@ -210,7 +216,7 @@ class MissedEdits:
 
 
 def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) -> None:
-    """Store the drafts that the user does not have yet, and may have typed in."""
+    """Store drafts of missed edits, but keep existing ones, in which the user may have typed."""
     for draft in drafts:
         if private_draft(db, draft.id) is None:
             put_private_draft(db, draft)

@@ -1,4 +1,4 @@
-"""Reduces an attachment's audience to the readers of the notes that still embed it."""
+"""Reduction of an attachment's audience to the readers of the notes that still embed it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from pknd.storage.store.store import Store
 
 
 class AttachmentNarrower:
-    """Copies of attachments for fewer readers, and the versions of the notes that embed them instead."""
+    """Builder of attachments' copies for fewer readers, and of note versions that embed those copies."""
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store, self._publisher = store, publisher
@@ -40,7 +40,10 @@ class AttachmentNarrower:
         return [*self._copies, *(record for records in self._records_by_note.values() for record in records)]
 
     def add(self, attachment: AttachmentPlan, audience: str) -> None:
-        """Sign one more copy. Blocking. Raises DomainError if a content is missing, or the disk is full."""
+        """Sign a copy of an attachment for `audience`, and relink the notes that embed it. Blocking.
+
+        Raises DomainError if a content is missing, or the disk is full.
+        """
         draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
         copy = self._publisher.sign_file(
             replace(draft, is_attached=True).with_fields(links=attachment.item.links)
@@ -71,7 +74,7 @@ class AttachmentNarrower:
 def _draft_relinked_versions(
     store: Store, note: ItemState, new_ids: Mapping[Cid, Cid], people: PeopleView
 ) -> list[UnsignedVersion]:
-    """Draft the versions of a note that link to the `new_ids` copies of its attachments."""
+    """Draft the versions of a note that link to its attachments' copies, as mapped by `new_ids`."""
     cid = note.item
     all_versions, sources = store.read_blocking(lambda db: (stored_versions(db, cid), sources_of(db, cid)))
     drafts = []

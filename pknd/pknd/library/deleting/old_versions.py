@@ -1,4 +1,4 @@
-"""Deletes the old versions of the user's items."""
+"""Deletion of the old versions of the user's items."""
 
 from __future__ import annotations
 
@@ -54,6 +54,8 @@ def shared_comments_alert(item: Cid, title: str) -> Alert:
 
 
 class OldVersions:
+    """Service that deletes the user's old versions, and warns of versions with leaked hidden comments."""
+
     def __init__(self, env: Environment, publisher: Publisher, deleting: DeletionService) -> None:
         self._env = env
         self._publisher = publisher
@@ -108,7 +110,7 @@ class OldVersions:
         )
 
     async def preview_drop(self, ref: str) -> DropPlan:
-        """Name the received and kept notes that dropping the old versions of a question would delete."""
+        """Name the notes, sent as answers, that deleting the old versions of a question would delete too."""
         return await self._env.store.read(
             lambda db: DropPlan(self._warn_of_lost_notes(db, self._plan_drop(db, ref)[0]))
         )

@@ -58,7 +58,7 @@ NOT_ERASED_WARNING = (
 
 
 class DeletionMode(Enum):
-    """The deletion that a user asks for. An `DeletionOutcome` is what comes of it for one item."""
+    """Kind of deletion that a user asks for. A `DeletionOutcome` is its result for one item."""
 
     TRASH = auto()
     ARCHIVE = auto()
@@ -69,7 +69,7 @@ class DeletionMode(Enum):
 
 
 def deletion_mode_of(request: RetractRequest, *, is_remark: bool = False) -> DeletionMode:
-    """Read the flags of the control API. A remark cannot be archived."""
+    """Return the deletion mode that a request's flags ask for. A remark cannot be archived."""
     if request.words is not None:
         return DeletionMode.ERASE
     if request.trash:
@@ -80,6 +80,11 @@ def deletion_mode_of(request: RetractRequest, *, is_remark: bool = False) -> Del
 
 
 class DeletionOutcome(StrEnum):
+    """Effect that a deletion has on one item. `TAKEN_BACK` removes the user's own versions.
+
+    `CLEANED` removes certain words from the item and its history.
+    """
+
     TRASHED = "trashed"
     TAKEN_BACK = "taken-back"
     ERASED = "erased"
@@ -104,9 +109,9 @@ class Erasure:
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     redacted_words: tuple[UnsignedRecord, ...] = ()
-    """The recognised words that take the place of dropped ones."""
+    """Drafts of a file's recognised text without the erased words, which replace the dropped records."""
     preconditions: tuple[Precondition, ...] = ()
-    """What must not change until it is stored, beside the heads of `state`."""
+    """Further checks for the commit, besides the check that the heads of `state` are unchanged."""
 
     @property
     def erases_whole_item(self) -> bool:
@@ -114,7 +119,10 @@ class Erasure:
 
     @property
     def raises_level(self) -> bool:
-        """Whether it erases words from the history, so that the edits which miss it are late."""
+        """Whether the plan erases words from the history, which starts a new erasure level.
+
+        Edits that miss such an erasure count as late.
+        """
         versions = (record.id for record in self.dropped if record.is_item)
         return self.outcome is DeletionOutcome.CLEANED and not set(self.state.late_versions).issuperset(
             versions
@@ -254,7 +262,8 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
     """
     state = plan.state
     if plan.raises_level and len(state.text_merge.merged) == 1 and _has_editable_text(db, state):
-        # A colleague may have merged the current version with one that has the words. That must be late.
+        # A colleague may have merged the current version with one that has the words. That merge must count
+        # as late.
         make_copy = prepare_rewrite(db, state, view, EditRequest())
         return replace(plan, draft_survivor=lambda store: make_copy(store).with_fields(joined=True))
     if len(state.text_merge.merged) < 2:

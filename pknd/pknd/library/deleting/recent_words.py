@@ -1,4 +1,4 @@
-"""Words that the user has erased lately, for texts that only a browser's tab holds. They reach no disk."""
+"""In-memory list of recently erased words, for cleaning texts that exist only in a browser's tab."""
 
 from __future__ import annotations
 
@@ -13,10 +13,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 
 _RETENTION_SECONDS = 3600
-"""An open tab asks at once, and one that sleeps asks when it is shown."""
+"""How long erased words are remembered. An open tab asks at once, a sleeping one when it is shown."""
 
 
 class RecentlyErasedWords:
+    """The words that the user erased in the last hour, with their circles. They are never written to disk."""
+
     def __init__(self, env: Environment) -> None:
         self._env = env
         self._erasures: list[tuple[int, WordMatcher, Container[str | None]]] = []
@@ -26,7 +28,7 @@ class RecentlyErasedWords:
         asyncio.get_running_loop().call_later(_RETENTION_SECONDS, self._erasures.pop, 0)
 
     async def remove_from(self, text: str, item: Cid, since: int) -> str:
-        """Take out of a text the words that were erased in an item's circle since some time."""
+        """Remove from `text` the words that were erased in the item's circle at or after the time `since`."""
         erasures = [(words, circles) for time, words, circles in self._erasures if time >= since]
 
         def clean_text(db: sqlite3.Connection) -> str:

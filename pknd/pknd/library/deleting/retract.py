@@ -1,4 +1,4 @@
-"""Deletes the user's items and comments from this machine and from the readers' machines."""
+"""Retraction of the user's items and comments, which deletes them here and on the readers' machines."""
 
 from __future__ import annotations
 
@@ -85,6 +85,8 @@ class RetractionTarget:
 
 
 class Retractor:
+    """Service that retracts the user's own items and remarks, together with their attachments."""
+
     def __init__(self, env: Environment, people: CurrentView, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
@@ -180,6 +182,7 @@ class Retractor:
         )
 
     async def _keep_history(self, item: Cid) -> None:
+        """Copy a moved item's history and annexes for its successor, before the old item is retracted."""
         store, view, now = self._env.store, self._people.view, self._env.now()
 
         def draft_history(db: sqlite3.Connection) -> list[UnsignedVersion]:
@@ -222,7 +225,7 @@ class Retractor:
     async def withdraw_attachment(
         self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
     ) -> None:
-        """Carry out the plan for one attachment. Raises DomainError if it has to stay."""
+        """Delete one attachment, or narrow its audience, as planned. Raises DomainError if it has to stay."""
         records, _, kept_attachments = await self.draft_withdrawals([attachment])
         if kept_attachments:
             raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept_attachments.popitem()[1].note}")
@@ -231,9 +234,10 @@ class Retractor:
     async def draft_withdrawals(
         self, attachments: Sequence[AttachmentPlan]
     ) -> tuple[list[SignedDraft | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
-        """Make the records that delete attachments, or replace them by copies for fewer readers.
+        """Draft the records that delete attachments, or replace them by copies for fewer readers.
 
-        Also return the ids of the copies, and the attachments that have to stay, by their versions.
+        Also return the copies' ids by their originals' item ids, and the outcomes of the attachments that
+        have to stay, by version id.
         """
         store, narrowing = self._env.store, AttachmentNarrower(self._env.store, self._publisher)
         retractions, kept_attachments = [], {}
@@ -294,9 +298,9 @@ class Retractor:
         moved: bool = False,
         new_audience: str = "",
     ) -> UnsignedRecord:
-        """Draft a retraction.
+        """Draft the retraction of an item or remark.
 
-        `new_audience` is the audience of a `moved` item's copy, if that is not stored yet.
+        For a `moved` item whose copy is not stored yet, `new_audience` is the audience of that copy.
         """
         extra = seen_fields(db, item, self._env.keys.author)
         if original := _find_original_comment(db, item, self._env.keys.author):
@@ -373,7 +377,7 @@ def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> C
 
 
 def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
-    """Tell a circle that an item has moved, so that no colleague's import brings it back."""
+    """Build the fields that tell a circle that an item has moved, so no colleague's import brings it back."""
     source = source_hash_of(db, state_of(db, item))
     return {"ended": ENDED_MOVED} if source is None else {"ended": ENDED_MOVED, "source": source}
 
@@ -469,7 +473,7 @@ def _newest_own_version(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Stor
 
 
 def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRecord) -> bool:
-    """Tell whether the user may delete the earlier item of a notice without an admin's right."""
+    """Tell whether the user needs no admin rights to delete the old item of a "This has moved" notice."""
     state = state_of(db, notice.record.item_id)
     return (
         notice.record.author == view.me
@@ -492,7 +496,7 @@ def _plan_retraction(db: sqlite3.Connection, stored: StoredRecord) -> Retraction
         )
     title = stored.record.body.title if isinstance(stored.record.body, Item) else ""
     item, item_versions = stored.record.item_id, stored_versions(db, stored.record.item_id)
-    # On a page of somebody else it is the user's own versions that are taken back.
+    # On another person's page, only the user's own versions are retracted.
     authors = {version.record.id: version.record.author for version in item_versions}
     is_owner = authors.get(item) == stored.record.author
     records = (*(version.record for version in item_versions), *all_remarks(db, item))

@@ -85,7 +85,7 @@ _OLD_VERSIONS_WARNING = "the versions from before it moved stay in pkn:{}"
 
 
 _FilePlan = tuple[AttachmentOutcome, Deletion | None]
-"""The fate of a file that a deletion leaves unused. It stays if there is no plan."""
+"""The outcome for a file that a deletion leaves unused, and the plan to delete it, or None if it stays."""
 
 
 @value_class
@@ -100,6 +100,8 @@ class _ErasureTarget:
 
 
 class DeletionService:
+    """Service that deletes items, versions and remarks, by retracting, trashing or erasing them."""
+
     def __init__(
         self, env: Environment, publisher: Publisher, eraser: ErasureService, retractor: Retractor
     ) -> None:
@@ -206,7 +208,8 @@ class DeletionService:
             search.remember_words(self.erased_words)
         if search is not None and search.drafts and not request.dry_run:
             await store.write(search.clean_drafts)
-        # Earlier items are last in the list, and go first, since a second call would not find them.
+        # The originals of moved items are last in the list. They are deleted first, since a second call would
+        # not find them.
         for number, target in enumerate(reversed(deletions)):
             if not request.dry_run:
                 yield Progress(number, len(deletions), target.title)
@@ -237,7 +240,7 @@ class DeletionService:
     async def erase(
         self, plan: Erasure, *, erases_others: bool = False, moved: bool = False
     ) -> tuple[Record, list[AttachmentOutcome]]:
-        """Carry out a plan, and delete the files that it leaves unused in the same commit."""
+        """Carry out an erasure plan, and delete the files that it leaves unused in the same commit."""
 
         def read(db: sqlite3.Connection) -> tuple[list[_FilePlan], TransactionStep | None]:
             files = self._plan_orphans(db, plan.lost_records, erases_others=erases_others)
@@ -255,7 +258,10 @@ class DeletionService:
     async def _erase_target(
         self, target: _ErasureTarget, request: RetractRequest, files: dict[str, AttachmentOutcome]
     ) -> list[RetractedItem]:
-        """Store a deletion, and plan it again if it is overtaken. Add the fates of its files to `files`."""
+        """Trash or erase one target, planning again after a write conflict.
+
+        Add the outcomes of its unused files to `files`.
+        """
         plans, erases_others = [target.plan], deletion_mode_of(request) is DeletionMode.ERASE
 
         async def write() -> list[RetractedItem]:
@@ -338,7 +344,7 @@ class DeletionService:
         for item in items_from_files(db, paths, with_last_import=request.last_import):
             if (head := current_version(db, item)) is not None:
                 add(head)
-        # The earlier items of an erased one have its old versions.
+        # If an erased item has moved before, its earlier items still have its old versions.
         erased = [target.plan.state.item for target in deletions.values() if target.plan.erases_whole_item]
         retracted_items = [
             stored.record.item_id for stored in to_retract if stored.record.is_item and not request.moved
@@ -402,7 +408,10 @@ class DeletionService:
     def _plan_annexes(
         self, db: sqlite3.Connection, pages: Sequence[Cid], *, erases_others: bool
     ) -> list[_FilePlan]:
-        """Decide on the files with the earlier signatures and comments of pages that are deleted whole."""
+        """Decide whether to delete the annexes of pages that are deleted completely.
+
+        An annex is a file with a page's signatures or comments from before the page moved.
+        """
         view, file_plans = self._publisher.people, list[_FilePlan]()
         for annex in (page_annex for page in pages for page_annex in annexes_of(db, page)):
             state = state_of(db, annex.record.item_id)
@@ -432,6 +441,7 @@ def _find_successor(db: sqlite3.Connection, result: RetractedItem) -> str | None
 
 
 def _erases_too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> bool:
+    """Tell whether the plans erase so much that members with a pkn before 0.4 could no longer sync."""
     dropped = Counter(
         plan.state.circle or "" for plan in plans for record in plan.dropped if record.author != view.me
     )

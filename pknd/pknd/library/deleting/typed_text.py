@@ -30,9 +30,7 @@ _UNTOUCHED_CELL: _Cell = "", False
 def recover_typed_text(
     tree: StepTree, tip: bytes, should_recover: Callable[[Batch], bool], remaining_text: str
 ) -> list[str]:
-    """Replay a draft's edits up to the one with id `tip`.
-
-    List the text typed in those that pass `should_recover`.
+    """Replay a draft's edits up to the id `tip`. List the text typed in batches that pass `should_recover`.
 
     `remaining_text` is the page's text after an erasure. It is used to blank out erased words in pasted
     passages.

@@ -1,4 +1,4 @@
-"""Search for erased words in a team, its sections and the user's drafts, and the report of what stays."""
+"""Search for words to erase in a team, its sections and the user's drafts, and a report of what stays."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from pknd.storage.store.store import Store
 _BATCH_SIZE = 50
 _MAX_LISTED_TITLES = 10
 _MAX_HITS = 200
-"""Limit on the lines that are shown of one page."""
+"""Maximum number of matching lines that are shown for one page."""
 _UNSEARCHABLE_WARNING = "pkn cannot search {files} completely, so check for the words yourself: "
 _TEXT_ONLY_WARNING = (
     "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
@@ -51,7 +51,10 @@ _LEFTOVER_WARNINGS = {
 
 
 class WordSearch:
-    """One search. With `is_verification` the erasure is over, and all that it finds is left."""
+    """One search for the words that an admin wants to erase, which plans an erasure for each page.
+
+    With `is_verification`, the erasure is already done, and each hit is reported as a leftover.
+    """
 
     def __init__(
         self, store: Store, view: PeopleView, request: RetractRequest, *, is_verification: bool = False
@@ -81,7 +84,7 @@ class WordSearch:
         }
         self._confirmed_digests = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
-        """One for the hits of each page or draft that is to be cleaned."""
+        """A hash of the hits of each page or draft that is to be cleaned. A confirmation sends them back."""
         self._problems = list[str]()
         self._unsearchable_files: dict[str, dict[Cid, str]] = {
             _UNSEARCHABLE_WARNING: {},
@@ -89,7 +92,7 @@ class WordSearch:
         }
         self._leftovers = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
-        """Each with its page's title and hits."""
+        """The planned erasures, each as (page title, plan, hits)."""
         self.drafts = dict[str, RetractedItem]()
 
     async def run(self) -> AsyncIterator[Progress]:
@@ -110,7 +113,7 @@ class WordSearch:
             )
 
     def replan(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
-        """Search an item that has changed. Return None if it has no hits left that the user agreed to."""
+        """Search a changed item again. Return its new plan, or None if no confirmed hits are left."""
         self.plans = []
         self._search_items(db, [item])
         return self.plans[0][1] if self.plans else None
@@ -206,7 +209,10 @@ class WordSearch:
                 )
 
     def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
-        """Name the drafts of release 0.4 with the words. Only an editor can turn their steps into text."""
+        """Report the drafts of release 0.4 that contain the words.
+
+        They cannot be cleaned here, because only an editor can turn their steps into text.
+        """
         cleaned_refs = {draft.id for draft in self.drafts.values()}
         for row in (candidate for candidate in draft_rows(db) if candidate.survived_drops is not None):
             state, ref = state_of(db, row.item), cid_text(row.item)
@@ -226,7 +232,7 @@ class WordSearch:
     def _decide_erasure(
         self, ref: str, title: str, circle: str, finding: WordSearchResult, *, can_erase: bool
     ) -> bool:
-        """Tell whether the words are to be erased in a page, and note those that stay."""
+        """Tell whether the words are to be erased in a page, and record the hits that stay as leftovers."""
         is_target, make_leftover = (
             circle in self._target_circles,
             partial(WordsLeft, ref, title, audience_label(self._view, circle)),
@@ -252,7 +258,7 @@ class WordSearch:
         return will_erase
 
     def _is_confirmed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
-        """Tell whether the user's yes covers a page's hits. An edit of its other lines does not matter."""
+        """Tell whether the user's confirmation covers a page's hits. Edits of other lines do not matter."""
         lines = sorted({(hit.before, hit.words, hit.after) for hit in hits})
         self.digests.append(digest := blake2b(repr((ref, lines)).encode(), digest_size=8).hexdigest())
         if self._confirmed_digests is None or digest in self._confirmed_digests:
@@ -261,7 +267,11 @@ class WordSearch:
         return False
 
     def _hits_for_display(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
-        """Hide the words unless the user is about to decide. A script's output often ends in a log."""
+        """Shorten a list of hits for display, and mask the words unless this is a dry run.
+
+        In a dry run the user is about to decide, and must see them. Other output often ends in a script's
+        log.
+        """
         listed_hits, mask_words = hits[:_MAX_HITS], self._words.mask_in
         if not self._is_dry_run:
             # A hit without words is a quote, which may hold a part of them.

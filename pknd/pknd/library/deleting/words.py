@@ -1,4 +1,4 @@
-"""Search for the words that an admin erases, in a text as readers see it, in its addresses and its source."""
+"""Matching of the words that an admin erases, in a text as readers see it, in its URLs and in its source."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _MIN_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
 _UNSPACED_SCRIPTS = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
-"""Scripts in which no space ends a name. Korean appends its particles."""
+"""Scripts in which no space marks the end of a word. Korean counts too, since it appends particles."""
 _EQUIVALENT_CHARS = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
 _SYNTAX_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
 """Generous pattern for the syntax between two letters of one word."""
@@ -33,9 +33,9 @@ _NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
 
 @value_class
 class Hit:
-    """One occurrence in its line.
+    """One occurrence of the words, with the text before and after it in its line.
 
-    `source_spans` are its places in the source, between which syntax may stand.
+    `source_spans` are its positions in the source. Syntax such as Markdown's may stand between them.
     """
 
     before: str
@@ -43,7 +43,7 @@ class Hit:
     after: str
     source_spans: tuple[tuple[int, int], ...]
     is_spared: bool
-    """It is only a part of a longer word, and stays."""
+    """Whether it is only a part of a longer word, and so is not erased."""
 
 
 class WordMatcher:
@@ -69,7 +69,7 @@ class WordMatcher:
         self._pattern = re.compile("|".join(patterns), re.IGNORECASE)
         longest_words = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
         self._prefilter = re.compile("|".join(map(_SYNTAX_WITHIN_WORD.join, longest_words)), re.IGNORECASE)
-        """Quick test that spares most texts the stripping of their syntax."""
+        """Quick test that rules out most texts before their syntax is stripped."""
 
     def matches_any(self, *texts: str | None) -> bool:
         return any(not hit.is_spared for text in texts if text for hit in self.find_hits(text))
@@ -82,12 +82,15 @@ class WordMatcher:
         return TracedText(text).with_edits(gaps).text
 
     def mask_in(self, line: str) -> str:
-        """Hide the words in any spelling, also inside longer words."""
+        """Replace the words by "…" in any spelling, also inside longer words."""
         spans = sorted(span for hit in self.find_hits(line) if not hit.is_spared for span in hit.source_spans)
         return self._pattern.sub("…", TracedText(line).with_edits((*span, "…") for span in spans).text)
 
     def find_hits(self, text: str) -> Iterator[Hit]:
-        """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""
+        """Yield each occurrence of the words in a text once.
+
+        The text as readers see it is searched first, and decides whether a match is a whole word.
+        """
         decoded = (source := TracedText(text)).decoded()
         if not any(self._prefilter.search(reading.text) for reading in {source, decoded}):
             return
@@ -125,7 +128,7 @@ class WordMatcher:
                 spans.append((first, last))
         before, after = text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + _CONTEXT_CHARS]
         is_inside = _are_one_word(before[-1:], text[begin]) or _are_one_word(text[end - 1], after[:1])
-        # A cut word at the rim could be a part of the same secret.
+        # A truncated word at the edge of the context could be a part of the same secret.
         if "\n" not in before and begin > _CONTEXT_CHARS:
             before = "…" + before.split(" ", 1)[-1]
         if "\n" not in after and end + _CONTEXT_CHARS < len(text):
@@ -139,7 +142,7 @@ class WordMatcher:
         )
 
     def _find_ignored_offsets(self, text: str) -> set[int]:
-        """Find the offsets of letters that are no words: earlier gaps, and names such as `<mark>`."""
+        """Find the offsets that must not match: earlier "[erased]" marks, and tag names as in `<mark>`."""
         spans = [gap.span() for gap in ANY_GAP.finditer(text)]
         closed = closed_elements(text)
         for tag in TAG.finditer(text) if self._is_letters_only else ():
@@ -149,7 +152,10 @@ class WordMatcher:
 
 
 def _is_erasable_space(source: str, begin: int, end: int) -> bool:
-    """Tell whether a part of the source can go with the words around it. The end of a block cannot."""
+    """Tell whether a part of the source is white space that can be erased with the words around it.
+
+    A line break that ends a block, such as a heading or a table row, must stay.
+    """
     match = _SPACE.fullmatch(TracedText(source[begin:end]).decoded().text)
     if match is None or not match[1]:
         return match is not None

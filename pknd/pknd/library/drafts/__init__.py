@@ -1,1 +1,1 @@
-"""The user's unpublished texts: keeping, listing and ending them, also across erasures and moves."""
+"""The user's unpublished texts: saving, listing and deleting them, also across erasures and moves."""

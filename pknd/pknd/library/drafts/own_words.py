@@ -1,4 +1,4 @@
-"""The user's own words in a draft that must go become a private note (SPEC, Pages, Kept words)."""
+"""Saving of the user's words as a private note when a draft must be deleted (SPEC, Pages, Kept words)."""
 
 from __future__ import annotations
 
@@ -43,9 +43,9 @@ async def save_words_as_note(
     passages: Sequence[str],
     delete_draft: Callable[[sqlite3.Connection], None],
 ) -> Cid | None:
-    """Write the note, and `delete_draft` the draft in the same transaction.
+    """Save `passages` as a private note, and call `delete_draft` in the same transaction.
 
-    Return the note, if there is one.
+    Return the note's id, or None if there is no note.
     """
     note, existing_note, deletion = await env.store.read(lambda db: _plan_note(db, env, item, passages))
     eraser = env.keys.author if deletion is None else deletion.author
@@ -73,12 +73,12 @@ async def save_words_as_note(
 def _find_deletion(
     db: sqlite3.Connection, env: Environment, item: Cid
 ) -> tuple[Record | None, str | None, bool]:
-    """Find the deleting record, the surviving title, and whether the user meant her draft to go."""
+    """Find the record that deleted a page, its surviving title, and whether its draft was to go too."""
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
     deletion = next((decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, candidate) for candidate in (*successor_items(db, item), item)]
     title = next((state.text_merge.title for state in states if state.heads and not state.ended), None)
-    # An admin who erases a whole page here means its draft too.
+    # An admin who erases a whole page on this device wants its draft deleted too.
     is_intended = (
         title is None and deletion is not None and (deletion.kind, deletion.by) == (DROP, env.keys.device)
     )
@@ -92,7 +92,7 @@ def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: DraftBa
     for start in (stored_draft.tree.start for stored_draft in load_drafts(db, base.item)):
         if set(start.versions) == set(base.versions):
             return DraftContent(start.title, tuple(start.tags), start.text)
-    # The typing up to this text is kept from its steps.
+    # What was typed before this text is recovered from the draft's steps.
     since = read_live_state(draft).get("since")
     return replace(draft.content, text=since) if isinstance(since, str) else None
 
@@ -104,7 +104,9 @@ def leftover_draft_id(draft: PrivateDraft) -> str:
 def save_leftover_draft(
     db: sqlite3.Connection, env: Environment, item: Cid, draft: PrivateDraft, *, is_mixed: bool
 ) -> None:
-    """Make a new draft of all that the note cannot take: files, and a text that only its writer can sort.
+    """Save in a new draft what the private note cannot take: attached files, and a mixed text.
+
+    In a mixed text, only its writer can tell their own words from the page's.
 
     Unlike a note, a draft stays out of search, exports and the user's other machines.
     """
@@ -138,7 +140,7 @@ def _plan_note(
 def recover_unsaved_typing(
     db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]
 ) -> list[str]:
-    """Read from the steps of stored trees the user's typing that no tab has saved as text."""
+    """Recover from stored step trees the text that the user typed and that no tab has saved."""
     me, item = env.keys.author, page.state.item
     remaining = "\n".join(
         remaining_text(db, env.store.files, item_id) for item_id in (*successor_items(db, item), item)

@@ -1,4 +1,4 @@
-"""A draft is brought up to its page: to versions made of it, an erasure, or a move (SPEC, Live)."""
+"""Rebasing of a draft after its page was published from it, had text erased, or moved (SPEC, Live)."""
 
 from __future__ import annotations
 
@@ -36,9 +36,12 @@ _MAX_MOVES = 16
 
 
 class RebaseStatus(Enum):
+    """The result of rebasing a draft onto its page."""
+
     STANDS = auto()
+    """No erasure or move affects the draft."""
     MERGED = auto()
-    """Its start is gone. It now starts at the surviving text."""
+    """The draft's base is gone, so its changes were merged onto the surviving text."""
     WAITS = auto()
     """The surviving text has not arrived."""
     ENDED = auto()
@@ -46,19 +49,19 @@ class RebaseStatus(Enum):
 
 
 class DraftRebaser:
-    """One page, as its drafts need it, within one read of the store."""
+    """Rebases drafts onto the current state of one page. It is valid within one read of the store."""
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> None:
         self._db, self._files, self._me = db, files, me
         self.page = read_page(db, files, item, me)
 
     def find_base(self, draft: PrivateDraft, base: DraftBase, versions: tuple[Cid, ...]) -> DraftBase:
-        """Find the start of a form that names `versions`. `base` is the last one that its tab was told."""
+        """Find the base of a draft whose form names `versions`. `base` is the last base sent to its tab."""
         page, point = self.page, draft_point_of(draft)
         is_current = set(versions) == set(page.state.text_merge.merged)
         if base.content is not None and self._is_outdated(base) and (point.clock or not is_current):
             return base
-        # The start must have all that colleagues have published of the draft, in case that is erased.
+        # The base must include all that colleagues have published of the draft, in case that is erased.
         clocks = {
             cid: read_draft_clock(draft_field)
             for cid, draft_field in page.draft_fields.items()
@@ -75,6 +78,7 @@ class DraftRebaser:
         return DraftBase(base.item, versions, level, self._to_content(text))
 
     def rebase(self, draft: PrivateDraft, base: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
+        """Rebase a draft onto its page's current text, or onto the successor of a page that has moved."""
         page, state, level = self.page, self.page.state, self.page.level
         if (origin := copied_from(draft)) is not None and not load_versions(self._db, origin.versions):
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
@@ -86,7 +90,7 @@ class DraftRebaser:
             state, cause = state_of(self._db, successor), DraftCause.MOVED
             level = shown_level(self._db, state)
         elif state.level > level:
-            # An edit of the stand-in would be late.
+            # The shown text only stands in for one that has not arrived. An edit of it would be late.
             return draft, RebaseStatus.WAITS
         elif self._is_outdated(base) or self._was_copied(draft, base):
             if page.awaits_text:
@@ -107,7 +111,7 @@ class DraftRebaser:
                 level_has_risen=level_has_risen,
             )
             draft = with_live_state(draft, since=shared.text)
-        # The writer has yet to hear of new readers, or that her version was late.
+        # The writer has not yet seen the notice of new readers, or that their version was late.
         keeps_cause = cause is not DraftCause.MOVED and draft.cause in (DraftCause.MOVED, DraftCause.LATE)
         merged = replace(
             with_live_state(draft, gone=True),
@@ -121,7 +125,7 @@ class DraftRebaser:
         return merged, RebaseStatus.MERGED
 
     def rebase_copy(self, draft: PrivateDraft, origin: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
-        """Take out of a new text what it has copied from the page, and what is erased or restricted there."""
+        """Remove from a new text the words copied from the page that are now erased or restricted."""
         state, present, start = self.page.state, draft.content, origin.content or DraftContent()
         is_affected = self.page.is_gone or state.max_level > min(origin.level, self.page.level)
         if is_affected and self.page.awaits_text:
@@ -150,7 +154,7 @@ class DraftRebaser:
         ), RebaseStatus.MERGED
 
     def is_redundant(self, draft: PrivateDraft) -> bool:
-        """Tell whether a draft's text has nothing that the user could still publish."""
+        """Tell whether a draft's text has no changes left that the user could publish."""
         start, point = draft.base.content if draft.base else None, draft_point_of(draft)
         if start is not None and is_same_content(start, draft.content):
             return True
@@ -175,7 +179,7 @@ class DraftRebaser:
         return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
     def _had_erased_words(self, base: DraftBase) -> bool:
-        """Ask the drops, since a page that has moved has no level."""
+        """Tell whether words were erased from a base. Use the drops, since a moved page has no level."""
         return any(set(drop.record.replaces) & set(base.versions) for drop in self._word_drops())
 
     def _word_drops(self) -> list[Drop]:
@@ -192,7 +196,10 @@ class DraftRebaser:
         return current is not None and not added_lines.isdisjoint(self._to_content(current).text.splitlines())
 
     def _remove_published_edits(self, draft: PrivateDraft, base: DraftBase) -> PrivateDraft:
-        """Keep only the typing beside the batches, once versions have these. Or lines would double."""
+        """Rebase a draft whose batches have been published, keeping only the typing outside those batches.
+
+        Otherwise lines would appear twice.
+        """
         point, state = draft_point_of(draft), self.page.state
         since = point.shared_text if point.is_ahead else draft.content.text
         is_published = bool(point.clock) and clock_covers(self.page.published_clock, point.clock)
@@ -259,6 +266,7 @@ class DraftRebaser:
 
 
 def copied_from(draft: PrivateDraft) -> DraftBase | None:
+    """Return the earlier version or other page that a draft's text was copied from, if any."""
     with suppress(ValueError, RecursionError):
         return decode_base(draft.fields.get("origin", ""))
     return None

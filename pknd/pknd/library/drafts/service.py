@@ -1,4 +1,4 @@
-"""Service that keeps the user's unpublished texts, and ends them (SPEC, Live, Private drafts)."""
+"""Service that saves, lists and deletes the user's unpublished texts (SPEC, Live, Private drafts)."""
 
 from __future__ import annotations
 
@@ -43,12 +43,16 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
 _REMEMBER_GONE_MS = 10 * 60_000
-"""Time to remember when a page was first found gone. A tab that comes later waits once more."""
+"""How long to remember when a page was first found gone. After that, a tab waits for a successor again."""
 
 
 @value_class
 class DraftForm:
-    """A draft as its editor sent it. It names `versions`, and opened the draft at stamp `opened_stamp`."""
+    """A draft as its editor submitted it.
+
+    `versions` are the page's versions that the editor names. `opened_stamp` is the stamp that the draft had
+    when the editor opened it.
+    """
 
     draft: PrivateDraft
     versions: tuple[Cid, ...] = ()
@@ -57,7 +61,11 @@ class DraftForm:
 
 @value_class
 class RebasedDraft:
-    """A draft that was brought up to its page. `original_base` is the start of the text as it was sent."""
+    """A draft after it was rebased onto its page.
+
+    `original_base` is the base of the text as it was submitted. `is_redundant` means that it has no changes
+    left to publish.
+    """
 
     draft: PrivateDraft
     status: RebaseStatus = RebaseStatus.STANDS
@@ -67,16 +75,18 @@ class RebasedDraft:
 
 
 class Drafts:
+    """Service that saves the user's private drafts, and rebases them when their pages change."""
+
     def __init__(self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing) -> None:
         self._env, self._publisher, self._items, self._live = env, publisher, items, live
         self.lock = asyncio.Lock()
-        """Held from reading a draft to writing it."""
+        """Lock that is held from reading a draft until it is written."""
         self.drafted_items: set[str] = set()
-        """The items with unpublished changes. Each view of a page asks, so they are kept in memory."""
+        """Ids of the items with unpublished changes. Kept in memory, since each page view needs them."""
         self._gone_since: dict[Cid, int] = {}
 
     async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> DraftBase:
-        """Describe the text that an editor opens."""
+        """Build the base for a new draft from the text and versions that an editor opens."""
 
         def read_level(db: sqlite3.Connection) -> int:
             if not all(time_of(db, cid) for cid in versions):
@@ -88,11 +98,11 @@ class Drafts:
         return DraftBase(item, versions, await self._env.store.read(read_level), content)
 
     async def rebase_form(self, form: DraftForm) -> RebasedDraft:
-        """Bring a form's draft up to its page, and store nothing."""
+        """Rebase a form's draft onto its page, without storing it."""
         return await self._env.store.read(partial(self._rebase_form, form=form))
 
     async def rebase_when_ready(self, form: DraftForm) -> RebasedDraft:
-        """Check a form, and wait a little for a text or a successor that is on its way."""
+        """Rebase a form's draft, waiting briefly for a text or a successor page that has not arrived yet."""
         results: list[RebasedDraft] = []
 
         async def has_arrived() -> bool:
@@ -118,7 +128,7 @@ class Drafts:
             if is_cleaned or saving_tab == tab or saved.stamp == form.opened_stamp:
                 draft = replace(draft, cause=saved.cause, late_versions=saved.late_versions)
             else:
-                # Another tab has gone on with this draft, so both texts are kept.
+                # Another tab has changed this draft since, so both texts are kept.
                 draft = replace(draft, id=tab)
         rebased = self.rebase(db, draft, form.versions)
         return (
@@ -149,7 +159,7 @@ class Drafts:
 
     def _first_found_gone(self, item: Cid) -> int:
         now = self._env.now()
-        # Several reading threads come here.
+        # Several reading threads call this at once.
         for ended_item, since in self._gone_since.copy().items():
             if since + _REMEMBER_GONE_MS < now:
                 self._gone_since.pop(ended_item, None)
@@ -161,7 +171,7 @@ class Drafts:
         file_names: Collection[str] = (),
         new_files: Mapping[DraftFile, bytes] | None = None,
     ) -> RebasedDraft:
-        """Store a form's draft with the files of these `file_names`. `new_files` has those that are new."""
+        """Store a form's draft with the attached files `file_names`. `new_files` has those not stored yet."""
 
         def write(db: sqlite3.Connection) -> None:
             draft, old = rebased.draft, stored.private_draft(db, rebased.draft.id)
@@ -188,7 +198,10 @@ class Drafts:
             schedule_erasure(db)
 
     def _release_trees(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
-        """Let the trees go that have no batch of the user beyond a draft's."""
+        """Mark the user's batches in a draft as published.
+
+        A step tree with no further batches by the user can then be deleted.
+        """
         if rebased.original_base is not None:
             mark_batches_published(
                 db, rebased.original_base.item, draft_point_of(rebased.draft).own_clock(self._env.keys.author)
@@ -201,11 +214,12 @@ class Drafts:
             schedule_erasure(db)
 
     async def delete(self, rebased: RebasedDraft) -> None:
-        """Delete a draft that was published or discarded, and take back the late versions behind it."""
+        """Delete a published or discarded draft, and withdraw the late versions that it came from."""
         async with self.lock:
             await self.delete_while_locked(rebased)
 
     async def delete_while_locked(self, rebased: RebasedDraft) -> None:
+        """Delete a draft and withdraw its late versions. The caller must hold `lock`."""
         draft = rebased.draft
         if draft.late_versions and draft.base is not None:
             await retry_on_conflict(
@@ -222,7 +236,7 @@ class Drafts:
         (self.drafted_items.add if has_any else self.drafted_items.discard)(cid_text(item))
 
     async def keep_own_words(self, rebased: RebasedDraft, item: Cid) -> Cid | None:
-        """End a draft whose page is gone. Return the private note with the user's words, if she had any."""
+        """Delete a draft whose page is gone. Return the private note with the user's words, if any."""
         draft, base = rebased.draft, rebased.original_base
         start = await self._env.store.read(lambda db: find_base_content(db, draft, base) if base else None)
         passages: list[str] = []
@@ -241,7 +255,7 @@ class Drafts:
         return await save_words_as_note(self._env, self._publisher, item, passages, delete)
 
     async def find_leftover(self, draft: PrivateDraft) -> PrivateDraft | None:
-        """Find the new draft that `keep_own_words` has left of one."""
+        """Find the new draft in which `keep_own_words` saved the files or mixed text of `draft`."""
         return await self._env.store.read(lambda db: stored.private_draft(db, leftover_draft_id(draft)))
 
     async def discard(self, name: str, form: DraftForm | None = None) -> Draft:
@@ -289,7 +303,10 @@ class Drafts:
         return DraftList(tuple(await self._env.store.read(read)))
 
     async def list_for_editor(self, item: Cid | None) -> list[tuple[PrivateDraft, Draft]]:
-        """List the drafts that an item's editor can open, newest first. For None, those of new texts."""
+        """List the drafts that an item's editor can open, newest first.
+
+        If `item` is None, list the drafts of new texts.
+        """
 
         def read(db: sqlite3.Connection) -> list[tuple[PrivateDraft, Draft]]:
             pending = [
@@ -315,6 +332,7 @@ class Drafts:
         return await self._env.store.read(lambda db: stored.read_draft_file(db, draft_id, name))
 
     async def record_early_file(self, file: Cid, item: Cid) -> None:
+        """Record a file that is published before its page, for the colleagues in the editor."""
         await self._env.store.write(lambda db: stored.put_early_file(db, file, item))
 
     def _pending_drafts(self, db: sqlite3.Connection, item: Cid | None) -> list[RebasedDraft]:
@@ -337,13 +355,13 @@ class Drafts:
 
 
 def _is_superseded(stamp: str, other: str) -> bool:
-    """Tell whether a tab's save was overtaken by a later one."""
+    """Tell whether `other` is the stamp of a later save by the same tab."""
     (tab, _, number), (other_tab, _, other_number) = stamp.partition("."), other.partition(".")
     return tab == other_tab and (len(number), number) < (len(other_number), other_number)
 
 
 def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
-    """Complete the note of an editor of release 0.4, which only counted the batches."""
+    """Add the vector clock to a draft from an editor of release 0.4, which only counted the batches."""
     match note := read_live_state(draft):
         case {"key": str(key), "count": int(count)} if draft.base is not None and "clock" not in note:
             for tree in (
@@ -358,7 +376,7 @@ def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDra
 
 
 def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
-    """Tell the editor whether the draft's steps are still there."""
+    """Add what the editor needs to resume a draft, such as whether its steps are still stored."""
     point, rows = draft_point_of(draft), draft_rows(db, draft.base.item) if draft.base else []
     if not point.is_ahead:
         draft = with_live_state(draft, since=draft.content.text)

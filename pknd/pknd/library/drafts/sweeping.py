@@ -1,4 +1,4 @@
-"""Background task that brings stored drafts up to their pages, and deletes what has ended."""
+"""Background task that rebases stored drafts onto their pages, and deletes those no longer needed."""
 
 from __future__ import annotations
 
@@ -34,13 +34,15 @@ from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.links import linking_items
 
 _TREE_GRACE_MS = 10 * 60_000
-"""Time to keep a tree after its last tab. That tab may still reconnect, or submit its form."""
+"""How long to keep a step tree after its last tab. That tab may still reconnect, or submit its form."""
 _SAVE_GRACE_MS = 3000
 """Time for a tab to save its text after its last batch."""
 _GATHER_SECONDS = 0.5
 
 
 class DraftSweeper:
+    """Background loop that rebases or deletes stored drafts, their step trees and their unused files."""
+
     def __init__(
         self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing, drafts: Drafts
     ) -> None:
@@ -48,7 +50,7 @@ class DraftSweeper:
         self._live, self._drafts = live, drafts
         self._retry_delays: list[float] = []
         self._failed_files: set[Cid] = set()
-        """Files that could not be taken back. The next start tries again."""
+        """Files that could not be withdrawn. The daemon tries again at its next start."""
 
     async def run(self) -> None:
         store = self._env.store
@@ -104,7 +106,7 @@ class DraftSweeper:
     def _store_if_unchanged(
         self, db: sqlite3.Connection, original: PrivateDraft, rebased: RebasedDraft
     ) -> None:
-        # "Erase words" may have come between.
+        # "Erase words" may have changed the draft since it was read.
         if stored.private_draft(db, original.id) == original:
             self._drafts.store_draft(db, rebased)
 
@@ -151,7 +153,7 @@ class DraftSweeper:
                 self._retry_delays.append(SUCCESSOR_WAIT_SECONDS)
 
     async def _withdraw_stranded_files(self, item: Cid) -> None:
-        """Make the files of a moved page's draft private. Its publication copies them for the new readers."""
+        """Make the files in a moved page's draft private. Publishing it copies them for the new readers."""
 
         def read(db: sqlite3.Connection) -> list[AttachmentPlan]:
             files = {
@@ -180,7 +182,7 @@ class DraftSweeper:
                 self._failed_files.add(file)
 
     async def _sweep_files(self, item: Cid) -> None:
-        """Take back the files that were shared in the editor, and that no version or draft shows."""
+        """Retract the files that were shared in the editor, and that no version or draft shows."""
 
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
             if not (files := set(stored.early_files(db, item)) - self._failed_files):

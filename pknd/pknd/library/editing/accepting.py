@@ -70,7 +70,10 @@ class SuggestionDecider:
     async def accept(
         self, ref: str, request: MergeRequest, *, timeout_s: float, is_automatic: bool = False
     ) -> Merged:
-        """Publish a reader's suggested edit as the item's next version."""
+        """Publish a reader's suggested edit as the item's next version.
+
+        With `is_automatic`, a title conflict or a missing attachment stops it.
+        """
         store = self._env.store
         async with self._lock:
             suggestion, head = await store.read(partial(self._find_acceptable, ref=ref))
@@ -97,8 +100,7 @@ class SuggestionDecider:
             # To resolve conflicts, the caller passes the final text, and the merged versions in `others`.
             if (text := request.text) is None:
                 base = await self._fetch_base_text(suggestion, current, timeout_s)
-                # `is_automatic` marks automatic acceptance: a title conflict or a missing attachment stops
-                # it.
+                # A title conflict is left for the user to decide.
                 if (
                     is_automatic
                     and merge_values(base.title, [current.title, suggestion.patch.title or base.title])[1]

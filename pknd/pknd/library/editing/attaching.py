@@ -61,6 +61,7 @@ _FETCH_SECONDS = 30.0
 _LATE_FILES_WAIT_MS = 30_000
 """How long to wait for files that are sent after their text, before treating a link as broken."""
 _MAX_SUGGESTED_FILES_BYTES = 2 * MAX_COPIED_BYTES
+"""Limit on the total size of the files attached to a friend's suggested edit."""
 
 
 @value_class
@@ -73,7 +74,8 @@ class EditWithFiles:
     on_published: Callable[[], Awaitable[None]] | None = None
 
     async def publish_files(self) -> None:
-        # A version takes its files into its commit. Those of a suggestion or a hidden comment follow here.
+        # A version's files are stored in its own commit. Files of a suggestion or a hidden comment are
+        # published here.
         for upload in self.uploads:
             await upload.publish()
         if self.on_published:
@@ -178,7 +180,7 @@ class AttachmentService:
         return EditWithFiles(request, tuple(uploads), tuple(notes))
 
     async def attach_from_draft(self, ref: str, change: EditWithFiles) -> EditWithFiles:
-        """Give a moved page's readers the files that the user attached before she heard of the move."""
+        """Copy for a moved page's readers the files that the user attached before learning of the move."""
         request, store = change.request, self._store
         if request.path is None and "pkn:" not in (request.text or ""):
             return change
@@ -296,7 +298,7 @@ class AttachmentService:
 
 
 async def _markdown_of(request: EditRequest) -> str:
-    """Read the text of an edit. A file of another type has none."""
+    """Read the Markdown text of an edit request. Return "" for a file of another type."""
     if request.path is None:
         return request.text or ""
     parsed = await asyncio.to_thread(capture_file, Path(request.path))
@@ -308,7 +310,7 @@ async def _markdown_of(request: EditRequest) -> str:
 def _find_embedded_files(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
     """Look on disk for each file that a text embeds, such as a picture."""
     for name in local_hrefs(embedded_names(without_comments(text))):
-        # On Windows, a look at \\host\share would call that host.
+        # On Windows, checking a UNC path would connect to its host.
         is_remote = unquote(name).replace("\\", "/").startswith("//")
         if is_remote or name.lower().endswith(MARKUP_SUFFIXES) or not Path(name).suffix[1:].isalnum():
             continue

@@ -60,6 +60,7 @@ def loses_readers(old_audience: str, new_audience: str, people: PeopleView) -> b
 
 
 def require_item_body(version: StoredRecord) -> Item:
+    """Return the body of a page or file. Raises DomainError for any other record."""
     if not isinstance(version.record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {version.record.kind} is not a page or file")
     return version.record.body
@@ -107,6 +108,7 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
 
 
 def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people: PeopleView) -> bool:
+    """Tell whether a bookmark's saved article is missing here, and another own device may have it."""
     if not has_page(version.record) or saved_page(db, version.record):
         return False
     other_devices = set(devices_of(db, people.me)) - {DEVICE.get(db)}

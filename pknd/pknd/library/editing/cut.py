@@ -107,7 +107,7 @@ def _choose_audience(
     may_widen = is_own and isinstance(record.body, Item) and record.body.derived_from is None
     usual_audience = original_audience if is_own else PRIVATE
     audience = choose_audience(requested, parsed.audience, usual_audience)
-    # A team has the same readers whoever writes for it, which `trusted` has not.
+    # A team has the same readers for every writer. The audience `trusted` differs from person to person.
     is_of_team = name_in(original_audience) is not None and original_audience in people.circles
     if is_of_team and audience == original_audience:
         check_writer(people, original_audience)

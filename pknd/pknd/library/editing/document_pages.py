@@ -100,9 +100,7 @@ class DocumentConverter:
         )
 
     async def convert_disk_file(self, request: PublishRequest, default_audience: str) -> ConversionResult:
-        """Convert the file at `request.path` into a page and publish it.
-
-        `default_audience` is the default audience.
+        """Convert the file at `request.path` into a page, and publish it.
 
         Do nothing unless the request asks for a page, or an earlier publish converted the same file.
         """

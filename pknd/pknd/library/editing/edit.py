@@ -39,11 +39,11 @@ from pknd.storage.store.store import Store
 
 _APPENDABLE_TYPES = ("text/markdown", "text/plain")
 _LIST_OR_TABLE_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
-"""The beginning of a list's entry or a table's row."""
+"""The beginning of a list entry or a table row."""
 
 
 def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
-    """Turn a request to append into one with the whole text. Lists and tables go on without a gap."""
+    """Turn a request to append into a request with the full text. Lists and tables get no blank line."""
     added, text = (request.append or "").strip("\r\n"), (item.text or "").rstrip("\r\n")
     if not added.strip() or request.path or request.text is not None or request.restore:
         raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
@@ -76,7 +76,7 @@ def apply_edit(
     view: PeopleView,
     old_text: str | None = None,
 ) -> ParsedContent:
-    """Apply an edit request to the version `version`, and return the new text, title and tags. Blocking.
+    """Apply an edit request to `version`, and return the new text, title and tags. Blocking.
 
     `old_text` is the text before the edit. Passing it saves reading it from the store.
     Raises DomainError if the file cannot be read, or the edit would change the audience or the type.
@@ -176,9 +176,12 @@ def _parse_new_content(item: Item, request: EditRequest) -> ParsedContent:
 def _choose_title(
     store: Store, item: Item, parsed: ParsedContent, request: EditRequest, old_text: str | None
 ) -> tuple[str, bool | None]:
-    """Choose an item's title after an edit. Also tell whether a person gave it; None if that stays."""
+    """Choose an item's title after an edit.
+
+    Also return True if a person chose the title, False if pkn generated it, and None if that does not change.
+    """
     has_new_content = request.path is not None or request.text is not None
-    # An editor sends the title that it showed, and a suggestion the one that pkn made for it.
+    # An editor sends the title that it showed. A suggestion sends the title that pkn generated for it.
     is_from_editor = has_new_content and bool(request.shown or request.base)
     if request.title and not (is_from_editor and request.title == item.title):
         is_generated = (
@@ -221,7 +224,7 @@ def _stored_text(store: Store, item: Item) -> str | None:
 
 
 def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me: AuthorId) -> ParsedContent:
-    """Load the stored content of the version `version`, for an edit that changes only the title or tags."""
+    """Load the stored content of `version`, for an edit that changes only the title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.

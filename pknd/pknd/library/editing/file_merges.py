@@ -1,4 +1,4 @@
-"""Merges the edits in an item's source file with the edits made in pkn."""
+"""Merging of the edits in an item's source file with the edits made in pkn."""
 
 from __future__ import annotations
 
@@ -41,7 +41,8 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
                 db, files, file_version, load_versions(db, state.readable_versions)
             )
         if merged is None or merged.conflicts:
-            # Both versions stay current, so the file's next change meets the edit without marks.
+            # Both versions stay current, so the file's next change is merged with the edit without conflict
+            # markers.
             return Notice(
                 _UNMERGED_MESSAGE if merged is None else _CONFLICT_MESSAGE,
                 NextStep(Step.MERGE_VERSIONS, {"item": item}),
@@ -66,8 +67,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _merge_across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, file_version: StoredRecord, heads: list[StoredRecord]
 ) -> ItemText | None:
-    """Merge `file_version`, a re-imported file, with the edits made in pkn, if the item's audience changed
-    in between.
+    """Merge a re-imported file with the edits made in pkn, if the item's audience changed in between.
 
     That change gave the item a new id, and the merge base has the old id. Return None if no merge results.
     """

@@ -58,7 +58,7 @@ class FolderChanges:
 
 
 def reason_not_movable(state: ItemState, view: PeopleView) -> str | None:
-    """Say why the user cannot move an item; None if they can."""
+    """Return the reason why the user cannot move an item, or None if they can."""
     if state.circle is not None and state.circle not in view.circles:
         return "you are no longer in its team"
     if has_reader_role(view, state.circle):

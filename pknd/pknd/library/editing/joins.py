@@ -40,11 +40,16 @@ _ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
 
 
 class JoinPublisher:
+    """Background loop that publishes merged texts for members who cannot read the old versions."""
+
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
         self._deadlines: dict[tuple[Cid, ...], float] = {}
-        """For each set of concurrent versions, when this machine publishes their merge if no peer has."""
+        """For each set of concurrent versions, the time at which this device publishes their merge.
+
+        It does so only if no peer has by then.
+        """
 
     async def run(self, sync: Sync) -> None:
         store = self._env.store

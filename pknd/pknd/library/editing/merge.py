@@ -104,7 +104,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
         _check_readers(target, foreign_version, view.me)
     own_ids = [cid for cid, version in candidates.items() if version.record.item_id == item]
     merged = [version for cid, version in candidates.items() if cid in ancestry.newest([*own_ids, cid])]
-    # A single one that is not current comes from a stranger: merging it means to take it over.
+    # A single version that is not current comes from a stranger. Merging it means adopting it.
     if len(merged) == 1 and (not other_refs or merged[0].record.id in state.readable_versions):
         raise DomainError(
             ErrorCode.CONFLICT,

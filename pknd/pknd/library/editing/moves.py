@@ -29,10 +29,7 @@ from pknd.storage.store.records.trees import Child, FolderEntry, TreeReader, sor
 
 @dataclass(slots=True)
 class Move(FolderChanges):
-    """Planned move of an item or a folder.
-
-    The `moved_items` items change folder, the others only their rank.
-    """
+    """Planned move of an item or a folder. The `moved_items` change folder, other items only their rank."""
 
     destination: str = TOP
     moved_items: set[Cid] = field(default_factory=set)
@@ -67,6 +64,8 @@ def no_such_folder_error(path: str) -> DomainError:
 
 
 class _MovePlanner:
+    """Builder of the `Move` for one request."""
+
     def __init__(self, db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> None:
         self._db, self._view, self._request, self._now = db, view, request, now
         self._audience = None if request.circle is None else find_audience(view, request.circle)

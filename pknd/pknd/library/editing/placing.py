@@ -31,7 +31,10 @@ def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placeme
 
 
 def draft_trashing(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
-    """Draft the trashing of new heads. An item stays with the folder that it was trashed with."""
+    """Draft a `place` record that puts an item's `heads` into the trash.
+
+    An item that was trashed together with a folder stays with that folder.
+    """
     old_trash_record = get_record(db, Cid(state.trash.id)) if state.is_trashed else None
     old_placement = read_placement(old_trash_record.record) if old_trash_record else Placement()
     return draft_placement(

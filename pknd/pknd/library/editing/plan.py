@@ -43,8 +43,8 @@ class SharedEdit:
 class EditPlan:
     """Data needed to publish an edit.
 
-    `base_version` is the newest version that the edit builds on. `item` and `text` are the content before
-    the edit, merged if the edit builds on several concurrent versions.
+    `base_version` is the newest version that the edit builds on. `item` and `text` are the content before the
+    edit, merged if the edit builds on several concurrent versions.
     """
 
     state: ItemState
@@ -76,7 +76,7 @@ def plan_edit(
     if base_refs := request.shown or (() if request.base is None else (request.base,)):
         bases = find_versions_by_id(db, state.item, base_refs)
         base = merge_version_texts(db, files, bases)
-        # A shared draft goes on without the changes from outside, so its next version would undo them.
+        # A shared draft continues without the changes from outside, so its next version would undo them.
         if base is not None and request.shown and not request.restore and shared_edit is None:
             request, base = _rebase_edit(db, files, request, base, state, view.me)
         replaced = (
@@ -90,7 +90,7 @@ def plan_edit(
         replaced = [version.record.id for version in bases]
     else:
         bases, base = [target], merge_version_texts(db, files, [target])
-        # An edit of an earlier version replaces the current text. A restore discards the heads beside it too.
+        # An edit of an earlier version replaces the current text. A restore also discards the unmerged heads.
         is_readable_head = target.record.id in state.readable_versions and not request.restore
         current = state.readable_versions if request.restore else state.text_merge.merged
         replaced = [target.record.id] if is_readable_head or not current else list(current)
@@ -126,7 +126,7 @@ def _check_edit(
         )
     check_not_ended(state)
     check_may_edit(state, view)
-    # A restore is the cure for a level that a writer has made up.
+    # A restore repairs an erasure level that a writer has made up.
     repairs_level = request.restore and controls_item(state, view) and not is_level_proven(db, state)
     if not repairs_level and (request.restore or not (request.shown or request.base)):
         check_not_late(state, target.record)
@@ -163,9 +163,7 @@ def _rebase_edit(
     state: ItemState,
     me: AuthorId,
 ) -> tuple[EditRequest, ItemText]:
-    """Merge an edit with the changes that arrived while the user was editing.
-
-    `opened` is the text they opened.
+    """Merge an edit with the changes that arrived while the user was editing the text `opened`.
 
     Return the updated request and the current text. On a conflict, return `request` and `opened` unchanged.
     The edit then becomes a concurrent version, and readers see both wordings.

@@ -155,7 +155,7 @@ class EditingService:
                     ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
                 )
             kept_version, *discarded = load_versions(db, (*state.text_merge.merged, *discarded_ids))
-            # An edit of several files starts from the newest. A restore discards all files beside one.
+            # An edit of several versions of a file starts from the newest. A restore discards all but one.
             is_newest = all(version.record.time < kept_version.record.time for version in discarded)
             shown = (
                 tuple(cid_text(version.record.id) for version in (kept_version, *discarded))

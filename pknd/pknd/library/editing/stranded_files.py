@@ -1,4 +1,4 @@
-"""The files that a user attached to a page while it moved, and that only her draft of the new page shows."""
+"""Stranded files: attachments that the user added to a page while it moved, and that only a draft shows."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from pknd.storage.store.records.states import state_of
 
 
 def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:
-    """Map the ids in a moved page's drafts to the user's attachments that lack the page's readers."""
+    """Find the user's attachments in a moved page's drafts whose audience is not the page's.
+
+    Map each id, as the draft has it, to the state of its file.
+    """
     stranded = {}
     for draft in private_drafts(db, page):
         if draft.cause is not DraftCause.MOVED or draft.base is None:
@@ -44,8 +47,11 @@ def link_to_copies(text: str, copies: Mapping[Cid, Cid]) -> str:
 
 
 def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) -> None:
-    """Point a page's drafts at the published copies of their files. A draft ends once it equals its page."""
-    # A copy that only the page's author got would count as stranded, and be taken back.
+    """Point a page's drafts at the published copies of their files.
+
+    A draft is deleted only once it equals its page.
+    """
+    # A copy that only the page's author received would count as stranded, and be withdrawn.
     readers = state_of(db, page).audience
     copies = {file: copy for file, copy in copies.items() if state_of(db, copy).audience == readers}
     for draft in private_drafts(db, page):

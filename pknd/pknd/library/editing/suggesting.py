@@ -109,7 +109,8 @@ async def send_suggestion(
         else f"your edit shows once the computer of {deciders} has taken it in"
     )
     if readers == PUBLIC and not view.circles_with(state.creator):
-        # Public records go only to people who want their author's, and nobody tells whom they trust.
+        # Public records go only to people who subscribe to their author, and people do not reveal whom they
+        # trust.
         status_message = (
             f"your suggestion is public; {deciders} gets it only if you are in their network of trust"
             if state.creator in view.neighbours
@@ -204,7 +205,7 @@ def _build_comment(
     message, view = without_comments(request.message).strip(), publisher.people
     comment_text = f"{message}\n\n{HEADING}\n\n{_describe_patch(patch)}".strip()
     notes = [] if text == typed_text else ["hidden comments are left out of it, and not kept"]
-    # The owner looks up no names for the writer, who would learn whom the owner knows.
+    # The writer resolves the mentions. If the owner did, the writer would learn whom the owner knows.
     already_mentioned, old_warnings = (
         mentioned_readers(view, base.text, readers),
         mention_warnings(view, base.text, readers),

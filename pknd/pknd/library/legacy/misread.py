@@ -1,7 +1,8 @@
-"""Alerts for items that an earlier release shared because it took a part of a text for code.
+"""Alerts for items that an earlier release shared because it mistook a part of a text for code.
 
 It missed a tag such as `#private`, a private note's link to its picture, or a hidden comment. The user's
-texts are read once, at the first start. An alert lasts until the user takes the item back, or shares it anew.
+texts are scanned once, at the first start. An alert lasts until the user withdraws the item, or shares it
+again on purpose.
 """
 
 from __future__ import annotations
@@ -62,21 +63,25 @@ _BATCH_SIZE = 200
 _MAX_STATUS_ALERTS = 5
 _MAX_LINKING_NOTES = 1000
 _STATUS_WAIT_SECONDS = 2.0
-"""How long after the start a status waits for the search."""
+"""How long after the daemon's start a status request waits for the scan."""
 
 
 class _LeakKind(StrEnum):
+    """What an earlier release missed in a text, and therefore shared."""
+
     TAG = auto()
     ATTACHMENT = auto()
     COMMENT = auto()
 
 
 class MisreadItemAlerts:
+    """Service that finds the items that an earlier release shared by mistake, and raises alerts for them."""
+
     def __init__(self, env: Environment, people: CurrentView) -> None:
         self._env, self._people = env, people
         self._leaks: list[tuple[str, str]] = []
         self._confirmed_versions: set[Cid] = set()
-        """Tagged versions that the user has shared anew. No later status reads their texts again."""
+        """Tagged versions that the user has since shared on purpose. Their texts are not read again."""
         self._scan_done = asyncio.Event()
         self._wait_deadline = 0.0
 
@@ -97,7 +102,7 @@ class MisreadItemAlerts:
             self._scan_done.set()
 
     async def status_alerts(self) -> list[Alert]:
-        """Name the first items, for the status."""
+        """Return the first few alerts, for the daemon's status."""
         with suppress(TimeoutError):
             async with asyncio.timeout(self._wait_deadline - self._env.monotonic()):
                 await self._scan_done.wait()
@@ -138,7 +143,7 @@ class MisreadItemAlerts:
                 )
                 readers = describe_audience(people, stored.record.audience or PUBLIC)
                 state = state_of(db, item)
-                # The file of a left item has become a private item already.
+                # If the item's file has become another item, that item is private already.
                 can_move = state.heads and not (
                     state.is_trashed or is_former_item(db, item) or has_other_authors(db, people, state)
                 )
@@ -152,7 +157,7 @@ class MisreadItemAlerts:
                 )
 
     def _is_shared_on_purpose(self, db: sqlite3.Connection, tagged: StoredRecord) -> bool:
-        """Tell whether the user has removed the tag since, or the note's file overrules it."""
+        """Tell whether the user has since removed the private tag, or the note's file overrules it."""
         if tagged.record.id in self._confirmed_versions:
             return True
         state = state_of(db, item := tagged.record.item_id)
@@ -169,14 +174,17 @@ class MisreadItemAlerts:
 
 
 class _LeakScan:
-    """One reading of the user's texts. It notes their files first, which a followed folder soon changes."""
+    """One scan of the user's texts for items that were shared by mistake.
+
+    It lists their source files first, because a followed folder soon changes these.
+    """
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
         self._files = env.store.files
         query = f"SELECT rowid, head FROM record WHERE author = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         self.rows: list[tuple[int, bool]] = sorted(map(tuple, db.execute(query, (env.keys.author,))))
         self.leaks: dict[tuple[Cid, _LeakKind], Cid] = {}
-        """The version that each fault of an item shows in."""
+        """For each item and kind of leak, the version that has the leak."""
         self._sources = all_sources(db)
         self._paths = {source.item: source.path for source in self._sources}
         self._links: list[tuple[Path, Sequence[str], str]] = []

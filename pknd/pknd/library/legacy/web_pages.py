@@ -1,4 +1,4 @@
-"""Conversion of the web pages that releases up to 0.5 kept in a table, so that all own devices get them."""
+"""Conversion of web pages that releases up to 0.5 kept in a table into records, which all own devices get."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The items that make one page with a recording: its transcripts, and its entry in a feed.
+"""Companions of a recording: its transcripts and its feed entry, which are shown on one page with it.
 
 Readers derive this from signed fields (SPEC, Search, Transcripts). So the order of publishing does not
 matter, and nothing stored can outlast a change of readers.
@@ -25,11 +25,11 @@ _MAX_BACKLINKS = 100
 _LANGUAGE_SUFFIX = re.compile(r"\.(?:[a-z]{2,3}(?:-[a-z0-9]{2,8}){0,2}|transcript|forced)\Z")
 """The language or kind in a name such as `talk.en-us.vtt`."""
 _TEAMS_LOCALE_SUFFIX = r"-[a-z]{2,3}-[A-Z]{2}"
-"""Teams adds this to a transcript's name."""
+"""The locale that Microsoft Teams adds to a transcript's name."""
 _ZOOM_VIEW_SUFFIX = r"(?:_(?:as|avo|gvo|gallery))?_\d{3,4}x\d{3,4}"
-"""Zoom adds this to a recording's name."""
+"""The view and resolution that Zoom adds to a recording's name."""
 _TEAMS_MEETING_SUFFIX = r"-\d{8}_\d{6}(?:utc)?-.*"
-"""Teams adds the time and "Meeting Recording" to a meeting's title."""
+"""The time and "Meeting Recording" that Microsoft Teams adds to a meeting's title."""
 
 
 def is_recording(version: StoredRecord) -> bool:
@@ -48,7 +48,7 @@ def is_transcript(version: StoredRecord) -> bool:
 def downloads_of(db: sqlite3.Connection, entry: Record) -> list[StoredRecord]:
     """List the files that were downloaded for an entry of a feed, oldest first. Each links to it."""
     linking = backlinks(db, entry.item_id, limit=_MAX_BACKLINKS)
-    # Two computers may each have written a version.
+    # Two devices may each have written a version.
     files = {file.record.item_id: file for file in reversed(linking) if _may_be_download(file.record, entry)}
     return list(files.values())
 
@@ -70,7 +70,7 @@ def _may_be_download(file: Record, entry: Record) -> bool:
 
 
 def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[StoredRecord]:
-    """List the recordings and transcripts of an item's page, beginning with the item if it is one."""
+    """List the recordings and transcripts shown on an item's page. If the item is one, it comes first."""
     if version.record.kind == "bookmark":
         return downloads_of(db, version.record) if feed_title(db, version.record) else []
     if not (is_recording(version) or is_transcript(version)):
@@ -83,7 +83,7 @@ def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[Store
 
 
 def companions_left_behind(db: sqlite3.Connection, leaving: Iterable[StoredRecord]) -> list[StoredRecord]:
-    """List the files that have the words of some recordings or transcripts, and do not go with them."""
+    """List the companion files that stay when the recordings or transcripts in `leaving` go."""
     files = {
         version.record.item_id: version
         for version in leaving
@@ -136,7 +136,7 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
             for file in siblings
             if is_transcript(file) and _folded_file_name(version) in recordings_of(file)
         }
-    # Of two files with one name, neither is known to be meant.
+    # If two files have the same name, neither is chosen.
     name_counts = Counter(map(_folded_file_name, siblings))
     return [
         file

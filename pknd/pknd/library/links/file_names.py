@@ -105,7 +105,7 @@ class FileNameIndex:
     def _resolve_link(self, link: str, path: str) -> int | None:
         source_path = _fold_case(path)
         if link.startswith("[[") and link.endswith("]]"):
-            # Some programs have the shown words before the name.
+            # Some programs put the link's label before the name.
             parts = _WIKI_LINK_SEPARATOR.split(link[2:-2])[:2]
             return next(
                 (

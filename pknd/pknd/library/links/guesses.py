@@ -15,7 +15,7 @@ from pknd.library.links.file_names import FOLDER_NOTE_NAMES, FileNameIndex, path
 
 _PathParts = tuple[str, ...]
 _MAX_EXTRA_PATHS = 100
-"""Limit on how far the link paths with one name may outnumber its items. Paths are compared pairwise."""
+"""How many more link paths than items one file name may have. The paths are compared pairwise."""
 
 
 def guess_link_targets(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:

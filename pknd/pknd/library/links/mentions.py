@@ -236,7 +236,7 @@ class Mentions:
     async def find_spans(
         self, texts: Sequence[str], to: str = "", *, item: str = ""
     ) -> list[list[tuple[int, int]]]:
-        """Find in each unsaved text the names that will be mentions. A private nickname becomes one too."""
+        """Find in each unsaved text the positions of the names that will become mentions, also nicknames."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:

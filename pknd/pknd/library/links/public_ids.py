@@ -1,4 +1,7 @@
-"""Links by title to other people's public items, in comments. A reader who lacks one needs its id."""
+"""Rewriting of a comment's links to other people's public items, from titles to ids.
+
+A reader who does not have such an item needs its id.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from pknd.storage.store.records.states import state_of
 def with_public_ids(
     db: sqlite3.Connection, commented: Record, text: str, writer: AuthorId, signer: AuthorId
 ) -> str:
-    """Turn `[[Title]]` into `[Title](pkn:ID)` while the text fits. Readers have the signer's own items."""
+    """Turn `[[Title]]` into `[Title](pkn:ID)` in a comment, as long as it stays within the size limit.
+
+    Only links to other people's public items change, since readers already have the items of `signer`.
+    """
     targets, _ = comment_targets(db, commented, writer, text)
     for link in reversed(find_links(text)):
         if (

@@ -59,7 +59,7 @@ class Links:
         if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
             return found
         written_id = href.removeprefix(_SCHEME).partition("#")[0]
-        # With the beginning of an id it cannot be taken for the title of one of the reader's own notes.
+        # With the id prefix added, it cannot be mistaken for the title of one of the reader's own notes.
         return written_id if written_id in self._linked else _ID_PREFIX + written_id.removeprefix(_ID_PREFIX)
 
     def find_url(self, href: str) -> str | None:
@@ -135,7 +135,7 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def describe_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], extra_ids: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Look up the title and type of the items in `targets` (link to item id) and `extra_ids` (more item ids).
+    """Look up the title and type of the items in `targets` (link to item id) and `extra_ids`.
 
     Also return `targets` without the items that are not stored. Trashed items stay in it, but get no title.
     """

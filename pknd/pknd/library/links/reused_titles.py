@@ -31,12 +31,11 @@ def retarget_reused_titles(
     origin: LinkOrigin,
     base_ids: Sequence[Cid],
 ) -> tuple[dict[str, bytes], str]:
-    """Make a newly typed `[[Budget]]` lead to the page now titled so, not to one that had the title before.
+    """Make a newly typed `[[Budget]]` lead to the page that has the title now, not to one that had it.
 
     `old_targets` maps links to their targets in the earlier versions `base_ids`. Return it without the
-    outdated ones,
-    and the text to publish. Identical links share one target. So if an old `[[Budget]]` stays in the text,
-    the new one is rewritten as `[[Budget|Budget]]`.
+    outdated targets, and the text to publish. Identical links share one target. So if an old `[[Budget]]`
+    stays in the text, the new one is rewritten as `[[Budget|Budget]]`.
     """
     titles, targets = TitleResolver(db, origin, include_friends=True), dict(old_targets)
     reused = [
@@ -97,10 +96,7 @@ def _words_beside_link(href: str, line: str) -> set[str]:
 
 
 def _respell_link(text: str, href: str, line_numbers: Iterable[int], origin: LinkOrigin) -> str:
-    """Rewrite `[[A]]` as `[[A|A]]` in the lines `line_numbers`.
-
-    It looks the same, but can have its own target.
-    """
+    """Rewrite `[[A]]` as `[[A|A]]` in the given lines. It looks the same, but can have its own target."""
     lines, inside = text.split("\n"), href[2:-2]
     name, bar, label = inside.partition("|")
     name = name.rstrip("\\")

@@ -39,6 +39,8 @@ _FORBIDDEN_IN_NAME = re.compile(r"[\[\]|#\\`<*]")
 
 @value_class
 class Completion:
+    """Suggestion for a link that is being typed. `insert` is the Markdown to put into the text."""
+
     label: str
     detail: str
     insert: str

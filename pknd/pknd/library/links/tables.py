@@ -144,7 +144,7 @@ def add_title_targets(
             continue
         if not (name := name_in_link(href, origin.folder)):
             continue
-        # Half the pictures in the world are called image.png: a colleague's is not the one beside the file.
+        # Many pictures are called image.png. A colleague's is not the one beside the text's file.
         if is_file_link(href) and (has_uploads or target == NOWHERE or not href.startswith("[[")):
             continue
         if is_import and not href.startswith("[["):
@@ -158,7 +158,7 @@ def add_title_targets(
 
 
 def needs_link_update(db: sqlite3.Connection, record: Record, expected: Targets) -> bool:
-    """Tell whether a published version needs a link update. `expected` maps each link to its correct item."""
+    """Tell whether a published version needs a link update. `expected` maps each link to its right item."""
     table = _read_link_table(db, record)
     mismatched = [
         href
@@ -183,10 +183,10 @@ def choose_link_targets(
     *,
     is_from_file: bool = True,
 ) -> Targets:
-    """Decide which item each link in a new version leads to. `base_ids` are the ids of the replaced versions.
+    """Decide which item each link in a new version leads to. `base_ids` are the replaced versions.
 
-    A link keeps its earlier target, or is resolved as a file link from `path`, the text's file on disk.
-    The file link takes priority if the text was just read from that file (`is_from_file`).
+    A link keeps its earlier target, or is resolved as a file link from `path`, the text's file on disk. The
+    file link takes priority if the text was just read from that file (`is_from_file`).
     """
     targets: dict[str, bytes] = {href: item for href in hrefs if (item := item_id_in_link(href))}
 
@@ -218,10 +218,10 @@ def _inherited_targets(
     *,
     may_guess: bool,
 ) -> dict[str, bytes]:
-    """Return the targets that the links `unresolved` had in the earlier version `record`, so an edit keeps
-    them.
+    """Return the targets that the links `unresolved` had in the earlier version `record`.
 
-    `hrefs` are all links of the new text. `may_guess` also matches by name those that `record`'s table lacks.
+    An edit keeps these targets. `hrefs` are all links of the new text. With `may_guess`, links that are
+    missing from the table of `record` are also matched by name.
     """
     # Entries stay also where this machine does not hold their items.
     table = _read_link_table(db, record)
@@ -242,7 +242,7 @@ def _inherited_targets(
     deleted = _deleted_targets(db, inherited.values())
     inherited = {href: target for href, target in inherited.items() if target not in deleted}
     if by_name := [href for href, target in inherited.items() if is_open(target) and target != NOWHERE]:
-        # From the folder that the text is about to leave.
+        # Resolve them from the folder that the text is about to leave.
         titles = TitleResolver(db, link_origin_of(db, record))
         matches = ((href, titles.find(href)) for href in by_name)
         inherited |= {
@@ -254,7 +254,7 @@ def _inherited_targets(
 
 
 def with_link_table(body: Item, targets: Targets, item: Cid | None) -> Item:
-    """Store in an item the table that says where each of its links leads."""
+    """Return `body` with the table that says where each of its links leads."""
     ids = (Cid(target) for target in targets.values() if _is_item_id(target) and target != item)
     links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
     if item is None and not links and set(targets.values()) <= {NOWHERE}:
@@ -264,7 +264,7 @@ def with_link_table(body: Item, targets: Targets, item: Cid | None) -> Item:
     # The table gets only the space that is left in the record, so callers must add it last.
     free_bytes = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode_checked(write_body(body)))
     if len(hrefs) * ENTRY_BYTES > free_bytes:
-        # Readers find by name what has no room, so equal names come first.
+        # Readers look up by name the links that do not fit. So links that share a name go first.
         names = {href: split_link_path(href)[-1] for href in hrefs}
         name_counts = Counter(names.values())
         hrefs.sort(key=lambda href: (is_open(targets[href]), name_counts[names[href]] == 1))
@@ -291,7 +291,7 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
 
 
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
-    """Read the current version of each of these items that is stored."""
+    """Read the body of each item's current version. Leave out the items that are not stored."""
     id_rows = [(cid,) for cid in ids]
     blocks = dict(
         select_from_values(db, f"SELECT column1, block FROM {STATE_OF_FOUND_ITEMS} AND live", id_rows)
@@ -322,6 +322,7 @@ def _look_up_entries(table: Mapping[bytes, bytes], hrefs: Iterable[str]) -> dict
 def _resolve_from_record(
     db: sqlite3.Connection, record: Record, table: Collection[bytes], entries: Mapping[str, bytes | None]
 ) -> dict[str, Cid]:
+    """Resolve links by their ids and table entries. Guess the rest among the record's linked items."""
     targets: dict[str, Cid | None] = {}
     hrefs, items = list(entries), resolve_targets(db, record, filter(None, entries.values()))
     for href, entry in entries.items():
@@ -333,7 +334,7 @@ def _resolve_from_record(
         paths = {href: split_link_path(href) for href in hrefs}
         items_by_path = {paths[href]: item for href, item in targets.items()}
         if TRUNCATED in table and isinstance(record.body, Item):
-            # A full table has hundreds of items, which the links without room in it do not mean.
+            # A full table has hundreds of items, and the links that did not fit into it mean none of them.
             names = {paths[href][-1] for href in unlisted}
             same_named = [href for href in hrefs if paths[href][-1] in names]
             linked = current_item_ids(db, record.body.links).values()
@@ -391,7 +392,7 @@ def _resolve_by_name(db: sqlite3.Connection, record: Record, hrefs: Sequence[str
         state.creator,
         record.audience,
     )
-    # Those of the same import come first.
+    # Items of the same import come first.
     nearest = sorted(rows, key=lambda row: (abs(row[1] - state.created_at), row[0]))[:_MAX_NAME_CANDIDATES]
     return guess_link_targets(hrefs, current_items(db, [Cid(cid) for cid, _ in nearest]), in_order=False)
 

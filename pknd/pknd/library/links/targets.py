@@ -42,10 +42,11 @@ def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
 
 
 def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...]:
-    """List the links that count as those of a private note, though no reader sees them.
+    """List the links that no reader sees, and that count as links of a private note.
 
-    They stand in hidden comments, or in a text that limits its readers. There a stray backtick must not
-    make a picture a file of its own. `audience` is that of the text's item, if it has one.
+    They are in hidden comments, or only look like links in a note that limits its readers. There a stray
+    backtick must not turn an attached picture into a file of its own. `audience` is that of the text's item,
+    if it has one.
     """
     is_note = parsed.media_type == "text/markdown" or (parsed.name or "").lower().endswith(NOTE_SUFFIXES)
     if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:

@@ -106,7 +106,7 @@ def name_in_link(href: str, folder: str = TOP) -> str:
         return ""
     is_wiki = href.startswith("[[")
     written = _without_label(href) if is_wiki else href.partition("?")[0]
-    # In "C# basics" the sign begins no heading.
+    # In "C# basics" the "#" does not begin a heading.
     name = re.split(r"#(?=[^\s#])" if is_wiki else "#", written)[0].strip()
     if not name or (is_wiki and not name.startswith(("./", "../"))):
         return name
@@ -119,7 +119,7 @@ def is_file_link(href: str) -> bool:
 
 
 class TitleResolver:
-    """Finder of the items that a text links to by title, as in `[[Budget]]`."""
+    """Resolver of the links that name an item by title or path, as in `[[Budget]]`."""
 
     def __init__(self, db: sqlite3.Connection, origin: LinkOrigin, *, include_friends: bool = False) -> None:
         self._db = db
@@ -242,6 +242,7 @@ class TitleResolver:
         return match.author in (self.origin.author, self.origin.owner)
 
     def _rank(self, match: NameMatch) -> tuple[int, ...]:
+        """Return the sort key of a match. The best match sorts first."""
         is_outside = match.audience != self._circle
         folders = (match.folder or TOP).split("/")
         return (
@@ -258,7 +259,10 @@ class TitleResolver:
 
 
 def name_targets(db: sqlite3.Connection, item: Cid, limit: int) -> dict[bytes, str | bytes]:
-    """Map the targets of links that may mean an item to its titles and paths, or to their hashes."""
+    """List the hashed names by which links may refer to an item.
+
+    Map each hash to the title or path that it stands for, or to itself if only the hash is known.
+    """
     query = (
         f"SELECT DISTINCT name, folder, {CURRENT_FOLDER} FROM {NAMED_RECORDS}"  # noqa: S608
         f" WHERE item_name.record IN ({distinct_rows_sql('?1')}) AND +shown LIMIT ?2"

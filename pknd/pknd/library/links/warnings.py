@@ -73,7 +73,7 @@ def comment_warnings(
 
 
 def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent) -> tuple[str, ...]:
-    """Name the pictures and other files that a text from the disk was published without."""
+    """Return a warning that names the linked pictures and files that were not published with a text."""
     hrefs = hrefs_of(parsed)
     resolved = targets_in(db, record, parsed.text or "", lambda _: hrefs)
     # Org writes [[file:a.png]]. A saved web page has addresses of its own site.

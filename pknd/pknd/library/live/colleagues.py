@@ -45,6 +45,8 @@ class _Outbox:
 
 
 class Colleagues:
+    """Messaging with the peers that edit pages live: announcements, send queues and rate limits."""
+
     def __init__(
         self,
         env: Environment,
@@ -76,6 +78,7 @@ class Colleagues:
                 self._env.store.changes.notify(Topic.WRITING)
 
     def announcements(self, item: Cid) -> list[m.Writing]:
+        """List the "I am editing" announcements for an item, from people who may write in its circle."""
         view = self._people.view
         return [
             announcement
@@ -84,6 +87,7 @@ class Colleagues:
         ]
 
     def announce(self, item: Cid, circle: str, *, has_left: bool = False) -> None:
+        """Tell the circle's members that this device is editing an item, or has stopped (`has_left`)."""
         self._announcement_number = max(self._announcement_number + 1, self._env.now())
         self._record_and_forward(m.Writing(item, circle, self.me, self._announcement_number, has_left), None)
 
@@ -128,7 +132,7 @@ class Colleagues:
             self.send(connection, announcement)
 
     async def record_discarded(self, item: Cid, own_clock: Clock) -> None:
-        """Remember batches that the user has discarded, since colleagues may have copies."""
+        """Store and announce which batches the user has discarded, since colleagues may have copies."""
         if own_clock:
             await self._env.store.write(lambda db: mark_batches_discarded(db, item, own_clock))
             await self.send_discarded(
@@ -144,6 +148,7 @@ class Colleagues:
                 self.send(connection, m.Discarded(item, tuple(clock.items())))
 
     async def throttle(self, connection: Connection, message: m.Message, visits: int) -> None:
+        """Charge a received message to its peer's rate limit, and sleep if the limit is exceeded."""
         now = self._env.monotonic()
         bucket = self._message_buckets.setdefault(connection, TokenBucket(_MESSAGE_BURST, _MESSAGE_RATE, now))
         if delay := bucket.charge(_MESSAGE_COSTS.get(type(message), 1) + visits // _VISITS_PER_MESSAGE, now):

@@ -35,7 +35,7 @@ from pknd.storage.store.records.versions import shown_level
 
 _MAX_DRAFT_VERSIONS = 64
 SUCCESSOR_WAIT_SECONDS = 10.0
-"""Longest wait for the successor of a page that has gone."""
+"""Longest wait for the item that succeeds a page that has ended."""
 
 
 def is_writer(view: PeopleView, circle: str, person: AuthorId) -> bool:
@@ -48,15 +48,17 @@ def is_member(view: PeopleView, circle: str, person: AuthorId) -> bool:
 
 @value_class
 class Page:
+    """Snapshot of a page for live editing: its state, published drafts and erasures."""
+
     state: ItemState
     level: int
-    """The level of the shown text. That of `state` rises before an erasure's text has arrived."""
+    """The erasure level of the text that readers see. `state` has a new level before its text arrives."""
     draft_fields: Mapping[Cid, bytes]
     """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
     """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
     legacy_trees: frozenset[int]
-    """The numbers of the trees of release 0.4 that have outlasted all of the page's drops."""
+    """The row numbers of the drafts stored by release 0.4 that have outlasted all of the page's drops."""
     awaits_text: bool
     """Whether the text that remains after an erasure is still to arrive."""
 
@@ -66,6 +68,7 @@ class Page:
 
     @property
     def published_clock(self) -> Clock:
+        """The vector clock of the edits that have been published from shared drafts."""
         return merge_clocks(map(read_draft_clock, self.draft_fields.values()))
 
     def refusal_reason(self, view: PeopleView) -> str | None:
@@ -135,13 +138,16 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
 
 
 def _is_survivor_missing(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
-    """Tell whether a drop came before the version that stays. A later text ends the wait for that."""
+    """Tell whether the version that survives a drop has yet to arrive.
+
+    The wait for it ends once the page has a text that is newer than the drop.
+    """
     is_missing = drop.about is not None and not time_of(db, drop.about)
     return is_missing and drop.record.time > _newest_time(db, state.text_merge.merged)
 
 
 def shows_older_text(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
-    """Tell whether readers see a stand-in that is older than one of `versions`."""
+    """Tell whether readers see a text older than one of `versions` while a newer one is awaited."""
     return bool(state.text_merge.awaited) and _newest_time(db, state.text_merge.merged) < _newest_time(
         db, versions
     )

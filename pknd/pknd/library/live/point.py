@@ -1,4 +1,4 @@
-"""The point of a shared draft that a private one has reached, and which stored trees are still needed."""
+"""Position of a private draft in its page's shared draft, and the stored edit trees that are still needed."""
 
 from __future__ import annotations
 
@@ -18,27 +18,32 @@ from pknd.storage.store.private_drafts import PrivateDraft, delete_private_draft
 
 @value_class
 class DraftPoint:
-    """The editor's `Note`. A text that was never in a shared draft has the defaults."""
+    """Position in a shared draft up to which a private draft has the edits.
+
+    It mirrors `Note` in the browser's editor. A text that was never in a shared draft has the defaults.
+    """
 
     key: bytes = b""
     clock: Clock = field(default_factory=dict)
     authors: Mapping[bytes, AuthorId] = field(default_factory=dict)
     is_ahead: bool = True
-    """The text has changes beside the batches."""
+    """Whether the text has changes that are not among the shared draft's batches of edits."""
     has_cowriters: bool = False
     shared_text: str | None = None
-    """The text of the batches alone."""
+    """The text that the shared batches alone produce."""
 
     def own_clock(self, me: AuthorId) -> Clock:
+        """Return the part of the vector clock that covers the user's own tabs."""
         return {tab: seq for tab, seq in self.clock.items() if self.authors.get(tab) == me}
 
     def other_writers(self, me: AuthorId, published: Clock) -> list[AuthorId]:
-        """List the other people whose unpublished typing the text has."""
+        """List the other people whose unpublished edits are in the text."""
         unpublished = (tab for tab, seq in self.clock.items() if seq > published.get(tab, 0))
         return sorted({self.authors.get(tab, me) for tab in unpublished} - {me})
 
 
 def read_live_state(draft: PrivateDraft) -> dict[str, object]:
+    """Parse the JSON that the editor saved in a private draft's `live` field. Return {} if it is invalid."""
     with suppress(ValueError, RecursionError):
         if isinstance(live_state := json.loads(draft.fields.get("live", "")), dict):
             return live_state
@@ -46,7 +51,7 @@ def read_live_state(draft: PrivateDraft) -> dict[str, object]:
 
 
 def with_live_state(draft: PrivateDraft, **changes: object) -> PrivateDraft:
-    """Change the editor's note, if the draft has one."""
+    """Return the draft with `changes` applied to its `live` field, if it has one."""
     if not (live_state := read_live_state(draft)):
         return draft
     return replace(
@@ -55,6 +60,7 @@ def with_live_state(draft: PrivateDraft, **changes: object) -> PrivateDraft:
 
 
 def draft_point_of(draft: PrivateDraft) -> DraftPoint:
+    """Read a private draft's position in the shared draft. Return the defaults if it has no valid one."""
     with suppress(ValueError, TypeError):
         match live_state := read_live_state(draft):
             case {"key": str(key), "clock": dict(raw_clock), "authors": dict(authors), "ahead": bool(ahead)}:
@@ -70,7 +76,7 @@ def draft_point_of(draft: PrivateDraft) -> DraftPoint:
 
 
 def delete_discarded_texts(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
-    """Delete the saved texts that have nothing but the batches of a discarded tree."""
+    """Delete the private drafts that contain only edits of a discarded shared draft, given its `clock`."""
     for draft in private_drafts(db, item):
         if (
             not ((point := draft_point_of(draft)).is_ahead or draft.late_versions)
@@ -81,9 +87,10 @@ def delete_discarded_texts(db: sqlite3.Connection, item: Cid, clock: Clock) -> N
 
 
 def trees_to_keep(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
-    """List a page's stored trees with batches of the user that neither a version nor a saved text has.
+    """List a page's stored shared drafts with edits of the user that no version or private draft has.
 
-    A tree stays beside a text that was written in company. It lets the colleagues' copies join only once.
+    A private draft written together with others does not count. Its edit tree stays, so that the colleagues'
+    copies are merged only once.
     """
     item = page.state.item
     saved_clocks = (

@@ -100,13 +100,11 @@ def plan_version(
 def plan_merge(
     db: sqlite3.Connection, files: BlockFiles, page: Page, own_version: Cid, me: AuthorId, *, is_new: bool
 ) -> UnsignedVersion | None:
-    """Prepare a merge of the user's version `own_version` with a concurrent version from the same shared
-    draft.
+    """Prepare a merge of the user's version with a concurrent version from the same shared draft.
 
     An ordinary merge would duplicate the words that both contain. Return None if there is nothing to merge.
     If the other version has all edits of `own_version`, its author merges, unless `own_version` was just
-    published
-    (`is_new`).
+    published (`is_new`).
     """
     state = page.state
     if own_version not in state.heads or own_version not in page.draft_fields or state.is_trashed:

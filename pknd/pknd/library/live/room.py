@@ -32,11 +32,13 @@ _REDIAL_SECONDS = 5.0
 _MAX_PEERS = 64
 _MAX_EARLIER_DRAFTS = 4
 _RESUME_WINDOW_MS = 10 * 60_000
-"""A writer who is back within this time goes on with her colleagues. Later she is asked first."""
+"""Time within which a returning writer's draft joins the colleagues' at once. Later the user is asked."""
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 
 
 class Room:
+    """Live editing of one page on this machine: its browser tabs, its session with peers, and its drafts."""
+
     def __init__(
         self,
         env: Environment,
@@ -58,10 +60,10 @@ class Room:
         self.loaded_clock: Clock = (
             self.current_draft.tree.merged_clock() if self.current_draft and not is_reconnecting else {}
         )
-        """The batches that came from the disk. Their writers may have discarded them since."""
+        """The vector clock of the batches loaded from disk. Their writers may have discarded them since."""
         self._discarded_clocks: dict[m.Contact, Clock] = {}
         self.draft_keys = {draft.tree.key for draft in drafts}
-        """All drafts that the room has had. A tab in any other one must keep its own text."""
+        """The keys of all drafts that the room has had. A tab in any other draft must keep its own text."""
         # A clock that is behind must not make a newcomer the host.
         since = min(
             max([0, *(announcement.count + 1 for announcement in self._other_announcements())]),
@@ -91,8 +93,6 @@ class Room:
 
     def _choose_draft_to_resume(self, *, is_reconnecting: bool) -> StoredDraft | None:
         """Choose the saved draft for the editor to continue, or None.
-
-        `is_reconnecting`: a tab is reconnecting.
 
         The other saved drafts are set aside, and merged in only if the user agrees.
         """
@@ -244,7 +244,7 @@ class Room:
             self.advance()
 
     def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
-        """Tell whether a tab's own writer has discarded all its batches in a tree's line."""
+        """Tell whether the person who typed in a tab has discarded all of its batches in `tree`."""
         clocks = (
             clock
             for sender, clock in self._discarded_clocks.items()
@@ -305,7 +305,7 @@ class Room:
             for draft in others
             if not clock_covers(known, draft.tree.clock) and not self._is_erased(draft)
         ]
-        # A hostile writer could fill the disk with starts. Drafts in which the user typed all stay.
+        # A hostile writer could fill the disk with new drafts. All drafts in which the user typed stay.
         return [
             draft for draft in unmerged if draft.has_own_edits or draft in unmerged[-_MAX_EARLIER_DRAFTS:]
         ]
@@ -318,7 +318,7 @@ class Room:
 
         With `touch`, update the current draft's timestamp even if it has not changed.
         """
-        # A write goes on when its caller is cancelled, and must be noted then too.
+        # A write continues when its caller is cancelled, and its result must still be recorded.
         await asyncio.shield(self._save(touch=touch))
 
     async def _save(self, *, touch: bool) -> None:
@@ -330,6 +330,10 @@ class Room:
             await self._delete_drafts(obsolete)
 
     async def discard_draft(self, draft: StoredDraft) -> None:
+        """Delete a draft, and tell colleagues that the user's edits in it are discarded.
+
+        Discarding the current draft ends the session.
+        """
         tree, me = draft.tree, self.colleagues.me.author
         remaining_clock = {} if draft is self.current_draft else self.known_clock()
         own_clock = {

@@ -1,4 +1,4 @@
-"""Service for real-time collaborative editing (SPEC, Live). It is silent while nobody edits."""
+"""Service for real-time collaborative editing (SPEC, Live). It sends nothing while no page is edited."""
 
 from __future__ import annotations
 
@@ -44,12 +44,16 @@ _DEBOUNCE_SECONDS = 0.5
 
 @value_class
 class Writer:
+    """Person who has a page open in the editor. `own` is true for the user."""
+
     id: str
     name: str
     own: bool
 
 
 class LiveEditing:
+    """Service that keeps a room for each page open in the editor, and publishes shared drafts."""
+
     def __init__(
         self,
         env: Environment,
@@ -90,7 +94,7 @@ class LiveEditing:
         return item in self._rooms
 
     def has_open_edits(self, clock: Clock) -> bool:
-        """Tell whether an open editor has batches of any of these tabs."""
+        """Tell whether an open editor has edits from any of the tabs in the vector clock `clock`."""
         trees = (room.session.tree for room in list(self._rooms.values()) if room.end_reason is None)
         return any(tab in tree.authors for tree in trees if tree is not None for tab in clock)
 
@@ -130,7 +134,8 @@ class LiveEditing:
             if room is not None:
                 await room.save()
             if not is_reconnecting:
-                # Steps also have what their writer deleted again, and what a colleague has discarded since.
+                # Stored steps also contain text that was deleted again, or that a colleague has discarded
+                # since.
                 await store.write(partial(_delete_unneeded_drafts, page=page))
             drafts = await store.read(lambda db: load_drafts(db, item))
             drafts = [
@@ -181,7 +186,7 @@ class LiveEditing:
     async def publish_detached(
         self, ref: str, base: DraftBase, point: DraftPoint, request: EditRequest
     ) -> Published:
-        """Publish a text that has left a shared draft at `point`.
+        """Publish a text that was continued privately after it left a shared draft at `point`.
 
         The version names that point, so the colleagues' drafts and versions do not repeat its words.
         """
@@ -211,14 +216,14 @@ class LiveEditing:
                 db, store.files, read_page(db, store.files, item, me), own_version, me, is_new=is_new
             )
         )
-        # Without the join, readers see both wordings and can choose.
+        # Without the merge, readers see both wordings and can choose.
         with suppress(DomainError):
             if draft is not None:
                 [signed_draft] = await self._publisher.publish([draft])
                 self._last_published[item] = signed_draft.record.id, self._env.now()
 
     async def run(self) -> None:
-        """Background loop: merge concurrent versions of a shared draft."""
+        """Merge newly published versions with concurrent ones from the same draft. Runs until cancelled."""
         while True:
             now = self._env.now()
             self._last_published = {

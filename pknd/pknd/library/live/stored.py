@@ -17,6 +17,8 @@ from pknd.storage.store.drafts import DraftRow, DraftStatus, draft_rows, read_st
 
 @dataclass(slots=True, eq=False)
 class StoredDraft:
+    """Shared draft in memory, with a record of how much of it is on disk. `number` is its row, or 0."""
+
     item: Cid
     tree: StepTree
     time: int

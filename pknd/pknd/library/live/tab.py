@@ -34,6 +34,8 @@ def _checked_text(text: object, max_bytes: int) -> str:
 
 
 class Tab:
+    """Browser tab in a `Room`. It remembers the events sent to the browser, so that only changes follow."""
+
     def __init__(self, room: Room, tab: bytes) -> None:
         self.room, self.id, self.wakeup = room, tab, Wakeup()
         self._sent_tree: StepTree | None = None
@@ -78,7 +80,7 @@ class Tab:
                     for batch in draft.tree.batches(draft.tree.line)
                     if not batch.is_in(known)
                 }
-                # The user has seen the difference, so the steps count as hers.
+                # The user has seen the difference, so the steps count as the user's own.
                 me = self.room.colleagues.me.author
                 discarded_tabs = {tab for tab in last_by_tab if self.room.is_discarded(draft.tree, tab)}
                 batches = sorted(
@@ -178,7 +180,7 @@ class Tab:
         }
 
     def _describe_typists(self, tree: StepTree, present: Collection[AuthorId]) -> Iterator[Event]:
-        """Describe the tabs with unpublished batches. Those numbered up to `after` are published."""
+        """Describe each tab that has unpublished batches. `after` is the number of its last published one."""
         room, published = self.room, self.room.page.published_clock
         for tab, seq in tree.clock.items():
             if seq > (after := published.get(tab, 0)) and (author := tree.author_of_tab(tab)) is not None:
@@ -189,7 +191,7 @@ class Tab:
                     "tab": tab.hex(),
                     "after": after,
                     "own": is_own,
-                    # The user may have gone on with her own words in another draft, so she is asked.
+                    # The user may have continued their own text in another draft, so the editor asks.
                     "absent": is_absent or is_discarded,
                     "discarded": is_discarded and not is_own,
                 }
@@ -228,6 +230,7 @@ class Tab:
 
 
 def _count_known_batches(tree: StepTree, known: b.Clock) -> int:
+    """Count the batches at the start of a draft that the vector clock `known` already covers."""
     return len(list(takewhile(lambda batch: batch.is_in(known), tree.batches(tree.line))))
 
 

@@ -64,8 +64,8 @@ def plan_attachments(
 ) -> list[AttachmentPlan]:
     """Decide what happens to the attachments of retracted items, including attachments of attachments.
 
-    In an audience change, the items `ending` end in other ways. `copy_audiences` maps the files that the
-    unstored copy shows to its audience.
+    In an audience change, `ending` has the items that end without a retraction. `copy_audiences` maps each
+    file that the new, not yet stored copy embeds to the audience of that copy.
     """
     deleted, queue = {*retracted, *ending}, list(retracted)
     plans: dict[Cid, AttachmentPlan] = {}
@@ -77,8 +77,7 @@ def plan_attachments(
         ]
         for stored, item in _attached_files(db, own_versions, deleted):
             cid, audience = stored.record.item_id, stored.record.audience or PUBLIC
-            # All named items are in `deleted` from the start, so only a retracted attachment changes an
-            # answer.
+            # All given items are in `deleted` from the start, so only a retracted attachment changes a plan.
             if cid in plans and not plans[cid].is_standalone and own_versions[0].item_id not in plans:
                 continue
             if not _was_attached_to(db, cid, item, own_versions[0].item_id):
@@ -134,6 +133,7 @@ def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
 
 
 def with_annex_link(body: Item) -> Item:
+    """If `body` is an annex of a page, return it with a link to that page. Otherwise return it unchanged."""
     # The link lets the page find it, also in earlier releases.
     return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
@@ -151,17 +151,14 @@ def _narrow_audience(audience: str, note_audiences: Collection[str], people: Peo
     """Restrict an attached file's audience to the people who can read the notes that embed the file."""
     narrower = clamp_audience(audience, note_audiences)
     serves_all = not any(widens_audience(narrower, note_audience, people) for note_audience in note_audiences)
-    # `note_audiences` has those notes' audiences. Change nothing if no smaller audience covers them all.
+    # Change nothing if no smaller audience covers the audiences of all those notes.
     return narrower if serves_all and not widens_audience(audience, narrower, people) else audience
 
 
 def _attached_files(
     db: sqlite3.Connection, note_versions: list[Record], excluded: Collection[Cid]
 ) -> Iterator[tuple[StoredRecord, Item]]:
-    """Yield the files attached to a note, given its versions in `note_versions`.
-
-    Skip files whose id is in `excluded`.
-    """
+    """Yield the files attached to any version of a note. Skip files whose id is in `excluded`."""
     targets: dict[Cid, str] = {}
     for record in note_versions:
         if isinstance(body := record.body, Item) and body.payload is not None:

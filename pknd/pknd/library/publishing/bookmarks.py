@@ -102,15 +102,13 @@ def read_bookmark_note(db: sqlite3.Connection, files: BlockFiles, item: Item) ->
 def bookmark_with_note(
     previous: StoredRecord, item: Item, note: str, *, is_note_changed: bool
 ) -> ParsedContent:
-    """Build a bookmark's next version: the title, tags and URL of version `previous`, with the text
-    `note`.
-    """
+    """Build a bookmark's next version: the title, tags and URL of `previous`, with the text `note`."""
     return replace(
         make_bookmark(item.url or "", note, item.title),
         kind=ItemKind(previous.record.kind),
         name=item.name,
         tags=item.tags,
-        # `is_note_changed` says that the note has changed.
+        # The language of a changed note is detected again, unless the bookmark has its web page.
         lang=None if is_note_changed and item.page_sketch is None else item.lang,
         dated=previous.record.dated,
     )

@@ -1,4 +1,4 @@
-"""The gate through which the user's records enter the store.
+"""The gate: the single write path by which the user's records enter the store.
 
 It reads roles and keys inside the storing transaction, so no record gets a key that was retired before.
 """
@@ -49,7 +49,7 @@ from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page
 
 TransactionStep = Callable[[sqlite3.Connection], object]
-"""Further changes of the database, in the transaction that stores some records."""
+"""Function that makes further database changes in the transaction that stores some records."""
 
 
 @value_class
@@ -69,7 +69,10 @@ class UnsignedRecord:
     use_older_keys: bool = False
     """Whether former readers get it too, under the item's older keys. Such a record must hold no text."""
     readers_of: Cid | None = None
-    """A version whose readers alone may get it. In a team with a newcomer, that takes the version's key."""
+    """The version whose readers alone may get the record.
+
+    In a team with a newcomer, the record is then sealed with that version's key.
+    """
     needs_admin: bool = False
     in_transaction: TransactionStep | None = None
     preconditions: Sequence[Precondition] = field(kw_only=True)
@@ -96,7 +99,7 @@ def retraction_draft(
 
 
 def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
-    """Draft the records that keep a bookmark's web page, for the user's devices alone."""
+    """Draft the records that store a bookmark's web page. Only the user's own devices get them."""
     return [
         UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, preconditions=())
         for fields in encode_saved_page(version.id, page)
@@ -106,7 +109,7 @@ def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
 def recognised_word_drafts(
     version: Record, parts: Iterable[RecognisedPart], *preconditions: Precondition
 ) -> list[UnsignedRecord]:
-    """Draft the comments that carry a file's recognised words to exactly its readers."""
+    """Draft the comments that carry a file's recognised words, for exactly the readers of that file."""
     comments = (
         write_part(version, piece)
         for part in parts
@@ -142,7 +145,10 @@ def sign_draft(
 
 
 class Gate:
-    """The checks and keys of one transaction. Admit all its records before storing the first."""
+    """Writer that checks, seals and stores the user's records within one transaction.
+
+    Call `admit` for all records before storing the first.
+    """
 
     def __init__(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> None:
         self._db, self._env, self._view = db, env, view
@@ -157,7 +163,7 @@ class Gate:
     def admit(
         self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
     ) -> None:
-        """Raise DomainError unless a record's premises hold, and the user's role allows it."""
+        """Raise DomainError unless a record's preconditions hold, and the user's role allows it."""
         db, audience, is_retraction = self._db, record.audience or PUBLIC, record.kind == "retraction"
         for check in preconditions:
             check(db)
@@ -220,7 +226,10 @@ class Gate:
             check_stored(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
 
     def renew_words(self, version: Record) -> None:
-        """Repeat a file's recognised words if they expire sooner, or if newcomers read only this version."""
+        """Store a file's recognised words again for `version`, if the existing ones do not suffice.
+
+        That is the case if they expire sooner, or if newcomers to the team can read only this version.
+        """
 
         def needs_copy(subject_id: Cid | None) -> bool:
             subject = get_record(self._db, subject_id) if subject_id else None
@@ -234,7 +243,10 @@ class Gate:
         self.store_words(version, [part for part in parts if needs_copy(version_of_part(self._db, part))])
 
     def _copy_borrowed_content(self, drop: Record) -> None:
-        """Copy to the current version the web page or words that it borrows from one that may be erased."""
+        """Copy to the current version the web page or recognised words that it takes from an older one.
+
+        The drop may erase that older version.
+        """
         current = current_version(self._db, drop.item_id)
         if current is None or current.record.id in drop.replaces:
             return
@@ -243,9 +255,10 @@ class Gate:
             self.store_web_page(current.record, page)
 
     def _find_past_key(self, audience: str, version: Cid | None) -> EpochKey | None:
-        """Find the key of a team's version, unless all who have the current key may have that one too.
+        """Return the older key that sealed a team's version, or None if the current key will do.
 
-        Removed members have it as well. They get nothing under it, since only members may prove an epoch.
+        The current key will do if all its holders may have the older key too. Removed members still have the
+        older key. They get nothing under it, since only members may prove an epoch.
         """
         stored = get_record(self._db, version) if version and name_in(audience) else None
         if stored is None or stored.scope == (current := self._current_key(audience).tag):
@@ -264,7 +277,10 @@ class Gate:
         return seal_record(record, epoch=key, key=self._env.keys.device_key, nonce=nonce)
 
     def _refreshed_view(self, audience: str) -> PeopleView:
-        """Bring one circle of the view up to the store, which learns of a removal or a new role first."""
+        """Return the view with one circle read again from the store.
+
+        The store learns of a removal or a new role before the view does.
+        """
         if audience not in self._views:
             db, view, circles = self._db, self._view, dict(self._view.circles)
             circle = known_circle(db, audience) if circles.pop(audience, None) else None
@@ -299,7 +315,10 @@ class Gate:
 
 
 def check_writable(view: PeopleView, audience: str) -> None:
-    """Refuse a version that the gate would refuse, before other records are planned around it."""
+    """Raise DomainError if the gate would refuse a version for this audience.
+
+    Call it before other records are planned around that version.
+    """
     if name_in(audience) and audience not in view.circles:
         raise _not_a_member(audience)
     if due := view.stale_members.get(audience):
@@ -313,6 +332,7 @@ def _not_a_member(audience: str) -> DomainError:
 
 
 def check_stored(outcome: IngestOutcome, record: Record) -> None:
+    """Raise DomainError unless the store has added the record, or had it already."""
     if outcome.status is IngestStatus.RETRACTED:
         raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
     if outcome.reason == DEVICE_REMOVED:

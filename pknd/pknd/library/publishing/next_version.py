@@ -30,7 +30,7 @@ def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[
 
 
 def with_inherited_fields(body: Item, state: ItemState, time: int) -> Item:
-    """Copy an item's lasting fields, such as folder, owner and former names, into its new version `body`.
+    """Copy an item's inherited fields, such as folder, owner and former names, into its new version.
 
     Each version repeats them, because a peer may not have the older versions.
     """

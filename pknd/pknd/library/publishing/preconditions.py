@@ -1,6 +1,6 @@
-"""Premises: the facts that a write was planned on, which its transaction checks again.
+"""Preconditions: the facts that a write was planned on, which its transaction checks again.
 
-Make each premise from the snapshot in which the plan was read.
+Make each precondition from the snapshot in which the plan was read.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ Precondition = Callable[[sqlite3.Connection], None]
 """Function that raises `WriteConflict` if its fact no longer holds."""
 
 _MAX_ATTEMPTS = 5
-"""Each further plan needs another write to win the race."""
+"""Limit on the attempts at one write. Each retry means that another write won the race."""
 
 
 class WriteConflict(DomainError):
-    """Error that another write has changed a premise, so that nothing was stored."""
+    """Error raised when another write has broken a precondition, so that nothing was stored."""
 
     def __init__(self, cause: str = "it has just changed", hint: str = "look at it, and try again") -> None:
         super().__init__(ErrorCode.CONFLICT, f"{cause}, so nothing was saved", hint)
 
 
 async def retry_on_conflict(attempt: Callable[[], Awaitable[T]]) -> T:
-    """Run an act that plans and commits, again if it is overtaken."""
+    """Run `attempt`, which plans and commits a write. Run it again after a `WriteConflict`, up to a limit."""
     for _ in range(_MAX_ATTEMPTS - 1):
         with suppress(WriteConflict):
             return await attempt()
@@ -50,9 +50,9 @@ async def retry_on_conflict(attempt: Callable[[], Awaitable[T]]) -> T:
 
 
 def not_ended_or_erased(state: ItemState, base: Cid | None = None) -> Precondition:
-    """Expect that an item has not ended, and that no words of it were erased. It may get other versions.
+    """Require that an item has not ended or had words erased since `state`. New versions are allowed.
 
-    `base` is the held version that the plan has read. Its drop can arrive after the new level.
+    `base` is the stored version that the plan has read. Its drop can arrive after the new erasure level.
     """
     return partial(
         _check_item, state.item, bool(state.heads), state.ended, (state.level, state.max_level), base
@@ -60,7 +60,10 @@ def not_ended_or_erased(state: ItemState, base: Cid | None = None) -> Preconditi
 
 
 def same_heads(state: ItemState) -> Precondition:
-    """Expect also the same current versions, folder and trash. An act that copies or destroys needs that."""
+    """Require `not_ended_or_erased`, and also the same current versions, folder and trash state.
+
+    An operation that copies or destroys an item needs this.
+    """
 
     def check(db: sqlite3.Connection) -> None:
         not_ended_or_erased(state)(db)
@@ -72,7 +75,7 @@ def same_heads(state: ItemState) -> Precondition:
 
 
 def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], object]) -> Precondition:
-    """Expect that `read` returns what it returns now."""
+    """Require that `read` returns the same result at the commit as it does now."""
     expected = read(db)
 
     def check(write_db: sqlite3.Connection) -> None:
@@ -83,12 +86,13 @@ def same_result(db: sqlite3.Connection, read: Callable[[sqlite3.Connection], obj
 
 
 def same_remarks(db: sqlite3.Connection, item: Cid) -> Precondition:
+    """Require that an item's set of remarks stays the same."""
     query = f"SELECT id FROM record WHERE item = ? AND {IS_REMARK}"  # noqa: S608
     return same_result(db, lambda db: set(db.execute(query, (item,))))
 
 
 def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
-    """Expect that no further item shows a file."""
+    """Require that no further item links to a file."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND head"  # noqa: S608
     expected = set(db.execute(query, (file,)))
 
@@ -100,7 +104,7 @@ def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
 
 
 def same_source(path: Path, *known_sources: Source | None) -> Precondition:
-    """Expect that a file has no other version than those `known_sources`."""
+    """Require that the file at `path` is not published as any version but those of `known_sources`."""
     return partial(_check_source, path, tuple(source.record for source in known_sources if source))
 
 

@@ -1,4 +1,4 @@
-"""Signs, encrypts and stores what the user writes, and tells peers about it."""
+"""The publisher, which signs, encrypts and stores the user's records, and announces them to peers."""
 
 from __future__ import annotations
 
@@ -106,8 +106,10 @@ class UnsignedVersion:
     item: Cid | None = None  # None for a new item
     replaces: tuple[Cid, ...] = ()
     fields: Item = _NO_FIELDS
-    """The record's fields that its content does not give. The folder, rank, `was`, editors and level of an
-    existing item stay as they are unless they are stated."""
+    """The record's fields that do not come from its content.
+
+    An existing item keeps its folder, rank, `was`, editors and level unless they are set here.
+    """
     source: SourceFile | None = None
     """The source file on disk that the draft was read from."""
     moved_from: Path | None = None
@@ -116,7 +118,7 @@ class UnsignedVersion:
     same_content_as: Record | None = None
     """An existing version whose binary content the draft reuses."""
     words_from: Record | None = None
-    """The version of another item with this content, whose recognised words come along."""
+    """The version of another item with the same content, whose recognised words are copied."""
     expires: int | None = None
     """When the item expires and is deleted on all machines, in ms since 1970."""
     base: Record | None = None
@@ -235,6 +237,7 @@ class Publisher:
         return add_media_metadata(parsed, self.media)
 
     async def sign(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
+        """Sign drafts in a thread, without storing them."""
         return await asyncio.to_thread(self.sign_all, drafts) if drafts else []
 
     def sign_all(self, drafts: Sequence[UnsignedVersion]) -> list[SignedDraft]:
@@ -328,11 +331,13 @@ class Publisher:
         in_transaction: TransactionStep | None = None,
         on_refused: Callable[[SignedDraft, DomainError], None] | None = None,
     ) -> list[tuple[Record, IngestOutcome]]:
-        """Store versions and then the other records in one transaction, and announce them. Return the others.
+        """Store records in one transaction, versions first, and announce them.
 
-        The transaction first checks `preconditions`, the premises of each record, and the user's role. A
-        failed
-        check raises DomainError and stores nothing. With `on_refused`, such a version alone is left out.
+        Return each `UnsignedRecord` as a signed record, with its outcome.
+
+        The transaction first checks `preconditions`, those of each record, and the user's role. A failed
+        check raises DomainError and stores nothing. With `on_refused`, a version that fails its check is
+        passed to that function instead, and the rest is stored.
         """
         env, versions = self._env, [record for record in records if isinstance(record, SignedDraft)]
         if not preconditions and any(
@@ -394,7 +399,10 @@ class Publisher:
         return stored
 
     def defer(self, file: SignedDraft, *preconditions: Precondition) -> Callable[[], Awaitable[None]]:
-        """Let a file join the commit of a version that links to it. The result commits it if none has."""
+        """Hold a file back, so that it is stored in the commit of a version that links to it.
+
+        Return a function that commits the file by itself if no such version has been stored.
+        """
 
         async def commit() -> None:
             if self._deferred_files.pop(deferred.file.record.id, None):
@@ -404,7 +412,7 @@ class Publisher:
         return commit
 
     async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[UnsignedRecord]]) -> None:
-        """Commit the records that `plan` drafts, and plan again if they are overtaken."""
+        """Commit the records that `plan` drafts, and plan again after a write conflict."""
 
         async def attempt() -> None:
             if drafts := await self._env.store.read(plan):

@@ -1,4 +1,4 @@
-"""The one way to draft an item's next version."""
+"""Drafting of an item's next version from an existing one."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ def draft_next_version(
     *,
     has_new_text: bool = True,
 ) -> UnsignedVersion:
-    """Draft the version after `base`, with all its fields. A caller that wants otherwise replaces them.
+    """Draft the version after `base`, with the same fields. The caller may then replace some.
 
-    A new text brings its own links. If `parsed` has no content, that of `base` stays. The publisher adds
-    the fields that follow from the item's state, such as its folder and level. `state` must be from the
-    snapshot in which `base` was chosen.
+    A new text brings its own links. If `parsed` has no content, that of `base` stays. The publisher adds the
+    fields that follow from the item's state, such as its folder and level. `state` must be from the snapshot
+    in which `base` was chosen.
     """
     body = body_of(base)
     keeps_content = parsed.data is None and parsed.path is None and body.payload is not None

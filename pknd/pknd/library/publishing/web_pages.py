@@ -63,7 +63,7 @@ class WebPage:
 
 
 class WebPageFetcher:
-    """Downloads web pages and PDFs and extracts their text. Parsing runs in sandboxed child processes."""
+    """Downloader of web pages and PDFs that extracts their text in sandboxed child processes."""
 
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client

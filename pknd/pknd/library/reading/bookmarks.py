@@ -119,7 +119,7 @@ def _address_and_date(db: sqlite3.Connection, row: int) -> tuple[str | None, int
     if stored is None:
         return None, 0
     record = stored.record
-    # An imported bookmark is as old as its first program says.
+    # An imported bookmark keeps the date that its original program gave it.
     return address_of(record), min(record.time, max(record.dated or record.time, 0))
 
 

@@ -82,7 +82,7 @@ class Branch:
     author: str | None
     levels: list[FolderListing]
     is_read_only: bool = False
-    """The user is a reader in the circle."""
+    """Whether the user has the reader role in the circle."""
 
 
 @value_class
@@ -98,6 +98,8 @@ _ListingCache = dict[TreeRequest, FolderListing]
 
 
 class Collections:
+    """Service that lists the folder trees of people and circles, and moves items and folders in them."""
+
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
@@ -136,7 +138,7 @@ class Collections:
         return sorted(teams, key=lambda team: name_sort_key(team.name))
 
     async def used_lists(self) -> ListsInUse:
-        """Tell which lists the sidebar needs. The answer lasts as long as the cached folders."""
+        """Find which lists of the sidebar have entries. The result is cached with the folder listings."""
         listings, me = self._cached_listings(), self._publisher.people.me
         if self._used_lists_cache[0] is not listings:
             self._used_lists_cache = listings, await self._env.store.read(lambda db: lists_in_use(db, me))

@@ -1,7 +1,7 @@
-"""Whole folders: making one, moving one to the trash, and restoring it.
+"""Operations on whole folders: creating one, moving one to the trash, and restoring it.
 
-A folder exists while it holds an item. So a new one is an empty front page, and one in the trash is the items
-of one batch (SPEC, Pages, Batches).
+A folder exists only while it holds an item. So a new folder is an empty front page, and a trashed folder is
+the items of one batch (SPEC, Pages, Batches).
 """
 
 from __future__ import annotations
@@ -46,16 +46,16 @@ from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of
 
 MAX_FOLDER_NAME_CHARS = 100
-"""A new folder's name must fit into a title, in any script."""
+"""Limit on a new folder's name, which must fit into a title in any script."""
 _RECORDS_PER_COMMIT = 100
 """Number of records stored in one transaction."""
 _MAX_LISTED_ITEMS = 100
 
 
 class TrashPlan(NamedTuple):
-    """The items that go to the trash with a folder, and those that are `staying` in it.
+    """Plan for moving a folder to the trash: the items that go with it, and those that stay.
 
-    The counts are of items that go. `linking_titles` has the titles of other pages that link to them.
+    The counts are of the items that go. `linking_titles` has the titles of other pages that link to them.
     """
 
     path: str
@@ -71,7 +71,7 @@ class TrashPlan(NamedTuple):
 
 
 class TrashedFolder(NamedTuple):
-    """`first_items` has the ids and titles of the first of its `pages` and `files`."""
+    """Summary of a folder in the trash. `first_items` has the ids and titles of its first pages and files."""
 
     key: str
     circle: str | None
@@ -121,7 +121,7 @@ class Folders:
         return await self._env.store.read(partial(self._read_trash_plan, tree=tree, path=path))
 
     def trash(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
-        """Carry out a plan. Yield progress, and each further item that stays."""
+        """Move the items of a plan to the trash. Yield progress, and each item that could not be moved."""
         batch, depth = self._env.random_bytes(BATCH_BYTES), len(names_in(plan.path))
         return self._write_placements(
             {
@@ -133,7 +133,7 @@ class Folders:
         )
 
     async def list_trashed(self, circle: str | None) -> list[TrashedFolder]:
-        """List the folders in a circle's trash, or in any, the latest first."""
+        """List the trashed folders of a circle, or of all trees if `circle` is None, the latest first."""
         view = self._publisher.people
         audience = None if circle is None else find_circle(view, circle).id
         return await self._env.store.read(
@@ -278,7 +278,7 @@ def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
 
 
 def _linking_page_titles(db: sqlite3.Connection, item: Cid, to_trash: Container[Cid]) -> dict[Cid, str]:
-    """Find the titles of the pages that stay and link to an item."""
+    """Map the id of each page that links to an item, and is not in `to_trash`, to its title."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
     pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in to_trash)
     return {state.item: state.text_merge.title for state in pages if state.heads and not state.is_attached}

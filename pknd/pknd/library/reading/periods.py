@@ -1,4 +1,4 @@
-"""The dates by which lists and queries are limited."""
+"""Validation of the dates that limit lists and queries."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from pknd.base.errors import DomainError
 
 
 def checked_period(text: str | None, now: int) -> str | None:
+    """Parse a typed date or period, or return None if there is none. Raises DomainError if it is invalid."""
     try:
         return period_of(text, datetime.fromtimestamp(now / 1000).astimezone()) if text else None
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""The changes in a collection, one for each item or batch, such as an edit or an import."""
+"""List of a collection's recent changes, such as edits and imports: one for each item or batch."""
 
 # ruff: noqa: S608
 from __future__ import annotations
@@ -41,11 +41,13 @@ IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
 _MAX_SORTED_ITEMS = 200
-"""So many items are sorted sooner than they are found among all records by time."""
+"""Up to this many items, sorting them is faster than scanning all records by time."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
 class Change(NamedTuple):
+    """The last change of one item or batch. `action` is `ADDED`, `EDITED` or a similar constant."""
+
     id: str
     title: str
     audience: str
@@ -56,17 +58,19 @@ class Change(NamedTuple):
     is_moved: bool
     excerpt: str
     batch_size: int = 0
-    """The number of items, if it stands for a batch. `title` is then that of a trashed folder."""
+    """The number of items if the change is a batch, or 0. `title` is then that of a trashed folder."""
     amount_text: str = ""
     """The pages and files of a batch, in words."""
     blank_front_pages: int = 0
-    """So many of its items stand for folders, and are no pages."""
+    """The number of its items that are empty front pages. They stand for folders, not for pages."""
     is_question: bool = False
     speaker: str | None = None
-    """The person whose words a new item only carries."""
+    """The person whose words a new item passes on, if they are not its author's."""
 
 
 class Changes(NamedTuple):
+    """One page of the list of recent changes."""
+
     entries: list[Change]
     has_more: bool
 
@@ -95,7 +99,7 @@ def list_recent_changes(
         )
     else:
         in_collection, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
-    # Nobody's key is empty, so without `since` the user's own changes count too.
+    # No author's key is empty, so without `since` the user's own changes count too.
     news_values = [-1, b""] if since is None else [since, view.me]
     is_visible, visible_values = filter_clauses(ItemFilter(now=now))
     # An edit stays news, even if its folder has been in the trash since.
@@ -237,11 +241,9 @@ def _summarise_records(
     new_records: Sequence[Record],
     old_records: Sequence[Record],
 ) -> Change | None:
-    """Summarise an item's `new_records` records as one change, such as "edited".
+    """Summarise an item's new records as one change, such as "edited". Return None if nothing changed.
 
-    Return None if nothing changed.
-
-    `old_records` has the record just before `new_records`, if any. It tells which folder the item was in.
+    `old_records` has the record just before them, if any. It tells which folder the item was in.
     """
     folder = state.path or TOP
     old_folder = next(filter(None, map(_folder_in_record, old_records)), folder)

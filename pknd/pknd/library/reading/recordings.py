@@ -1,4 +1,4 @@
-"""The players and spoken words that a page shows."""
+"""Lookup of the recordings, transcripts and spoken words to show with an item."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Playable(NamedTuple):
 def with_recordings(
     db: sqlite3.Connection, files: BlockFiles, detail: ItemDetail, stored: StoredRecord
 ) -> ItemDetail:
-    """Add the recordings, transcripts and spoken words of an item's page."""
+    """Return an item's `detail` with its recordings, transcripts and spoken words added."""
     related_files = companion_files(db, stored)
     transcripts = [file for file in related_files if is_transcript(file)]
     spoken = read_transcript(detail.text or "", detail.media_type or "")
@@ -65,6 +65,7 @@ def _describe_recording(record: Record) -> Recording:
 
 
 def find_playables(db: sqlite3.Connection, items: Iterable[str]) -> dict[str, Playable]:
+    """Look up the duration of each recording, and whether its content is stored. Skip unknown items."""
     versions = ((item, current_version(db, parse_cid(item))) for item in items)
     return {
         item: Playable(is_complete(db, version.rowid), body_of(version.record).duration)

@@ -1,4 +1,4 @@
-"""Rendered texts in the store, so that a page that was read opens at once after a start.
+"""Cache of rendered texts in the store, so that a page read before opens at once after a restart.
 
 A row is found only by the digest of its inputs, so it is never out of date. Triggers delete it in
 the transaction that deletes any of its words, and the eraser then cleans the file and the backups.
@@ -21,11 +21,11 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull, StoreDamaged
 
 _DATABASE_SIZE_DIVISOR = 40
-"""The texts take at most this part of the database: about 150 pages of a wiki of 1,000."""
+"""The cache takes at most the database's size divided by this: about 150 pages of a wiki of 1,000."""
 _MIN_CACHE_BYTES, _MAX_CACHE_BYTES = 256 * 1024, 16 * 1024 * 1024
 _SOURCE_ROW_BYTES = 250
 _TOUCH_INTERVAL_MS = 3 * 24 * 3_600_000
-"""A use is noted only after this time, so that most views write nothing."""
+"""Minimum time between updates of a row's last use, so that most views write nothing."""
 
 
 @value_class
@@ -38,7 +38,7 @@ class Rendering:
 
 
 class RenderingCache:
-    """The latest rendering of each item. The least recently used ones go first."""
+    """Cache of the latest rendering of each item. The least recently used ones are evicted first."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
@@ -99,7 +99,10 @@ class RenderingCache:
 def _source_items(
     db: sqlite3.Connection, texts: Sequence[ItemDetail], quoted: Collection[Linked]
 ) -> set[bytes]:
-    """List the items whose words may stand in some texts, or nothing if any was erased meanwhile."""
+    """Collect the ids of the items whose words may appear in a rendering of `texts`.
+
+    Return an empty set if a version was erased or a quoted title has changed meanwhile.
+    """
     query = (
         "SELECT 1 FROM record LEFT JOIN payload ON payload.record = record.rowid"
         " WHERE id = ? AND complete IS NOT 0"

@@ -105,6 +105,7 @@ class Shelf:
         return previous_end or None
 
     async def marks(self, item: str) -> Marks:
+        """Look up whether an item is a favourite, a pinned page or a template."""
         favourites, view, cid = (
             tuple((await self._load_state()).favourites),
             self._publisher.people,
@@ -133,7 +134,7 @@ class Shelf:
         def work(db: sqlite3.Connection) -> list[Cid]:
             others = [favourite for favourite in state.favourites if current_item_id(db, favourite) != item]
             if enabled and len(others) >= MAX_FAVOURITES:
-                # Until now they were kept, since a page can come back from the trash.
+                # Unavailable favourites are dropped only now, since a page can come back from the trash.
                 others = [favourite for favourite in others if self._read_items(db, [favourite])]
             if enabled and len(others) >= MAX_FAVOURITES:
                 message = f"you already have {MAX_FAVOURITES} favourites, the maximum"
@@ -151,7 +152,7 @@ class Shelf:
         return await self._env.store.read(lambda db: self._read_marked(db, audience, PINS_FOLDER))
 
     async def templates(self, circle: str) -> list[Shelved]:
-        """List a circle's templates by title. Those of a section's team follow."""
+        """List a circle's templates by title. For a section, the templates of its team follow."""
         templates: list[Shelved] = []
         for audience in self.template_sources(circle).values():
             marked = await self._env.store.read(
@@ -161,7 +162,10 @@ class Shelf:
         return templates
 
     def template_sources(self, circle: str) -> dict[str, str]:
-        """Map names to ids for the circles that all members of one can read: itself, and a section's team."""
+        """Map name to id for the circles whose templates a circle can use: itself, and a section's team.
+
+        All members of the circle can read these.
+        """
         view = self._publisher.people
         circle_id = find_circle(view, circle).id
         teams = (
@@ -210,7 +214,7 @@ class Shelf:
         ):
             with suppress(ValueError):
                 ids += [parse_cid(name)] if setting.title else []
-        # A page that has been with other readers has a new id, by which its old mark could not be removed.
+        # After an audience change a page has a new id, by which its old mark could not be removed.
         label, marked = audience_label(self._publisher.people, circle), set(map(cid_text, ids))
         pages = [page for page in self._read_items(db, ids) if page.audience == label and page.id in marked]
         return pages[: _MAX_MARKED_PAGES[mark_folder]]

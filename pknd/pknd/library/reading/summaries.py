@@ -36,6 +36,7 @@ class SourceDevices:
     online: dict[AuthorId, tuple[str, ...]]  # The connected devices of each person.
 
     def for_author(self, author: AuthorId, *, is_stored: bool) -> tuple[str, ...]:
+        """List the devices that may have an author's item: this one if `is_stored`, and the author's."""
         return ((self.own,) if is_stored else ()) + self.online.get(author, ())
 
 
@@ -96,7 +97,10 @@ def summary_of(
 
 
 def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
-    """Name the go-between of an item. A stranger is none: his name would lend the item weight."""
+    """Return the name of the person who supplied an item, or None for a stranger.
+
+    A stranger's name would make the item look more trustworthy than it is.
+    """
     return view.peer_label(supplier) if supplier in view.neighbours else None
 
 

@@ -21,12 +21,16 @@ from pknd.storage.store.records.trees import AFTER_FRONT_PAGES, Folder
 
 
 def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
+    """Return the person who moved an item to the trash, or None if it is not there."""
     person = state.trash.author if state.is_trashed else None
     return None if person is None else Contributor(*identify_person(view, person), own=person == view.me)
 
 
 def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
-    """Make the condition on `item_state` for a circle's trash, or for all with the user's own."""
+    """Build the SQL condition on `item_state`, with its values, that selects a circle's trashed items.
+
+    If `circle` is None, it selects those of all the user's circles and of the user's own tree.
+    """
     if circle is not None:
         return "trashed IS NOT NULL AND circle = ?", [circle]
     trees: list[object] = [*view.circles, view.me]
@@ -34,7 +38,7 @@ def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[obj
 
 
 def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
-    """Find the folder with which an item went to the trash. Its front page is there too."""
+    """Find the folder that was moved to the trash with an item in it. Its front page is in the trash too."""
     trash_record, ancestors = get_record(db, Cid(state.trash.id)), trail(state.path or TOP)
     depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
     path = ancestors[max(len(ancestors) - 1 - depth, 0)]

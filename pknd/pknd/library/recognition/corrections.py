@@ -26,15 +26,17 @@ from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
 _WORD_CHAR = rf"[^\W{UNSPACED_RANGES}]"
-"""A sign that continues a word."""
+"""Pattern for a character that continues a word."""
 
 
 class Corrections:
+    """Service that corrects the words recognised in a recording or scan."""
+
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store, self._publisher = store, publisher
 
     async def correct(self, ref: str, request: CorrectRequest) -> Corrected:
-        """Replace words wherever they stand whole, since a name is mostly misheard more than once."""
+        """Replace every whole-word match of the wrong words, since a name is often misheard repeatedly."""
         wrong, right = collapse_whitespace(request.wrong), collapse_whitespace(request.right)
         if not wrong:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")

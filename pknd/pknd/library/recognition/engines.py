@@ -1,4 +1,4 @@
-"""The engines of one session of recognition, which are prepared when the first file needs them."""
+"""The OCR and transcription engines (tesseract and Whisper) of one recognition session."""
 
 from __future__ import annotations
 
@@ -24,10 +24,12 @@ from pknd.storage.store.store import Store
 
 T = TypeVar("T")
 _MIN_LANGUAGE_TEXTS, _MIN_LANGUAGE_SHARE, _MAX_LANGUAGES = 3, 0.1, 3
-"""Limits for a language of the user's texts. Each further one makes tesseract slower."""
+"""Limits on which languages of the user's texts are used for OCR. Each one makes tesseract slower."""
 
 
 class RecognitionEngines:
+    """Runner of tesseract and Whisper in a background thread. Each is set up when a file first needs it."""
+
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
         self._store, self._config = store, config
         self._thread = background_threads(1, "pkn-recognise")
@@ -40,7 +42,10 @@ class RecognitionEngines:
     async def recognise(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
     ) -> AsyncGenerator[RecognitionStep, None]:
-        """Recognise a content between two positions. Raises as the engines and `make_range_reader` do."""
+        """Recognise the pages or seconds from `start` to `stop` of a file, and yield the words in steps.
+
+        Errors of the engines and of `make_range_reader` are passed on.
+        """
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(
                 self._runner, await self._in_thread(find_ffmpeg), await self._fetch_speech_model()
@@ -50,7 +55,7 @@ class RecognitionEngines:
             while (step := await self._in_thread(lambda: next(steps, None))) is not None:
                 yield step
         finally:
-            # After a cancellation this waits its turn, until `close` has ended the step in progress.
+            # After a cancellation, this call stays queued until `close` has ended the step in progress.
             self._thread.submit(steps.close)
 
     async def close(self) -> None:
@@ -72,7 +77,7 @@ class RecognitionEngines:
             yield from self._whisper.recognise(read, size, start, stop, facts.duration_ms if facts else None)
 
     async def find_tesseract(self) -> Tesseract:
-        """Look for the program and its packs again. Raises Missing."""
+        """Search again for tesseract and its language packs. Raise Missing if it is not usable."""
         return await self._in_thread(self._find_tesseract)
 
     def _find_tesseract(self) -> Tesseract:
@@ -81,7 +86,7 @@ class RecognitionEngines:
         return self._tesseract
 
     def _choose_languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
-        """List the setting `lang`, and the languages of many texts on this machine."""
+        """List the languages for OCR: the setting `lang`, then those of many texts on this machine."""
         totals = language_totals(db)
         min_length = _MIN_LANGUAGE_SHARE * sum(length for _, _, length in totals)
         common_languages = [
@@ -92,6 +97,7 @@ class RecognitionEngines:
         return tuple(dict.fromkeys((self._config().lang, *common_languages)))[:_MAX_LANGUAGES]
 
     async def _fetch_speech_model(self) -> Path:
+        """Return the folder of the configured speech model, downloading the model if needed."""
         config = self._config()
         if (model := WHISPER_MODELS.get(config.speech_model)) is None:
             return Path(config.speech_model)

@@ -1,4 +1,4 @@
-"""Rules for recognising a file again: erasures forbid it or need a yes, and corrections stay."""
+"""Rules for recognising a file again. Erasures forbid it or need the user's consent, and corrections stay."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ NEEDS_CONSENT_MESSAGE = (
 
 
 def _may_erase_words(drop: Drop) -> bool:
-    """An erasure of words from comments alone looks like that of whole comments."""
+    """Tell whether a drop may have erased recognised words.
+
+    An erasure of words from comments alone looks like an erasure of whole comments.
+    """
     return drop.ended != ENDED_MOVED and (drop.about is None or bool(drop.cleaned))
 
 
@@ -50,7 +53,7 @@ def _was_erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
-    """Tell whether recognised words of a content may have been erased. No record says which were."""
+    """Tell whether recognised words of a version's content may have been erased. No record says which."""
     if any(part.erasures for part in stored_words(db, version).parts):
         return True
     if has_same_content(db, version.item_id, version) and _was_erased_before_move(db, version.item_id):
@@ -68,7 +71,10 @@ def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
 
 
 def has_erasure(db: sqlite3.Connection, version: Record, words: RecognisedText) -> bool:
-    """Tell the same of all versions of a file, also before a move. No clock decides this."""
+    """Tell whether recognised words of any version of a file may have been erased, also before a move.
+
+    The answer does not depend on timestamps.
+    """
     return (
         any(part.erasures for part in words.parts)
         or any(map(_may_erase_words, drops_of(db, version.item_id)))
@@ -81,6 +87,7 @@ def has_transcript(db: sqlite3.Connection, stored: StoredRecord) -> bool:
 
 
 def repeat_refusal_reason(db: sqlite3.Connection, stored: StoredRecord, words: RecognisedText) -> str | None:
+    """Return the reason why a file may not be recognised again, or None if it may."""
     if has_erasure(db, stored.record, words):
         return ERASED_MESSAGE
     if not any(uncorrected_ranges(words, recognition_kind_of(stored.record))):
@@ -89,7 +96,7 @@ def repeat_refusal_reason(db: sqlite3.Connection, stored: StoredRecord, words: R
 
 
 class TeamErasures:
-    """The erasures of words in all teams. A better reading of an older file may find those words."""
+    """The erasures of words in all teams. Recognising an older file again may bring those words back."""
 
     def __init__(self, db: sqlite3.Connection, view: PeopleView) -> None:
         self._db, self._view = db, view
@@ -106,7 +113,7 @@ class TeamErasures:
         return _digest_drops(self._drops).hex() or "none"
 
     def digest_after(self, version: Record) -> bytes:
-        """Make a digest of the erasures that may be later than a file; empty if there are none."""
+        """Return a digest of the erasures that may be later than a file, or b"" if there are none."""
         first = get_record(self._db, version.item_id)
         earlier = [
             get_record(self._db, earlier_id) for earlier_id in body_of(first.record if first else version).was
@@ -156,7 +163,10 @@ def _digest_drops(drops: Iterable[StoredRecord]) -> bytes:
 
 
 def uncorrected_ranges(words: RecognisedText, kind: str | None) -> Iterator[tuple[int, int | None]]:
-    """Yield the stretches without corrections. Two readings number a page's paragraphs differently."""
+    """Yield the start and end of each range of recognised words without corrections. None means the end.
+
+    Ranges of a scan cover whole pages, since two recognitions number a page's paragraphs differently.
+    """
     unit, start = POSITIONS_PER_PAGE if kind == SCAN else 1, 0
     for part in words.parts:
         if part.edits:

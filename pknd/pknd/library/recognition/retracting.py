@@ -1,4 +1,4 @@
-"""Retraction of the user's recognised words whose version was dropped, or that missed an erasure."""
+"""Retraction of the user's recognised words if their file version was dropped, or they missed an erasure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from pknd.storage.store.store import Store
 
 
 async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
-    """Keep retracting the user's parts that a drop has deleted, for peers that show them as comments."""
+    """Keep retracting the user's comments with recognised words that a drop has deleted here.
+
+    Some peers show these parts as ordinary comments, and need the retraction.
+    """
     changed = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
     while True:
         for cid, audience in await store.read(
@@ -28,7 +31,7 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
                     [retraction_draft(audience, cid, in_transaction=partial(_forget_dropped_part, part=cid))]
                 )
             except DomainError as error:
-                # A section may wait for a removal. The next turn tries again.
+                # A team's section may be waiting for a member's removal. The next iteration tries again.
                 log.event("recognition.not_retracted", LogLevel.INFO, part=cid_text(cid), error=error.code)
         await changed.wait()
 

@@ -51,6 +51,8 @@ _MISSING_PACK_WARNING = "{lack}, so a new reading may replace right words by wro
 
 
 class RecognitionService:
+    """Service that runs OCR and transcription in the background, and restarts when its settings change."""
+
     def __init__(
         self, env: Environment, config: ConfigFile, publisher: Publisher, contents: ContentReader
     ) -> None:
@@ -80,6 +82,7 @@ class RecognitionService:
         await self._session.run()
 
     def _queue_scope(self) -> queue.RecognitionScope:
+        """Describe which files this machine recognises: those it signed, and perhaps its teams' files."""
         view = self._publisher.people
         teams = [
             team for team in view.circles if not (has_reader_role(view, team) or view.stale_members.get(team))
@@ -127,11 +130,12 @@ class RecognitionService:
         )
 
     def _obstacles(self) -> tuple[Obstacle, ...]:
+        """List the problems that hinder recognition, such as a missing program or language pack."""
         session = self._session
         return tuple(filter(None, (*session.obstacles.values(), session.missing_pack))) if session else ()
 
     async def recognise_again(self, request: AgainRequest) -> AgainQueued:
-        """Queue files for a further reading. The session checks each again when it writes."""
+        """Queue files to be recognised again. The session checks each file once more when it writes."""
         if self._config.config.recognise == OFF:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"
@@ -194,7 +198,7 @@ class RecognitionService:
         )
 
     async def can_recognise_again(self, version: str) -> bool:
-        """Tell whether `recognise_again` would take a file."""
+        """Tell whether `recognise_again` would accept a file's version."""
         scope = self._queue_scope()
 
         def read(db: sqlite3.Connection) -> bool:
@@ -210,7 +214,7 @@ class RecognitionService:
         missing_pack, alerts = self._session and self._session.missing_pack, []
         for obstacle in self._obstacles():
             advice = f"run `{obstacle.command}`" if obstacle.command else retry_advice
-            # The work goes on without a pack, so that is no fault.
+            # Recognition continues without a language pack, so a missing one is no fault.
             alerts.append(
                 Alert("recognition", obstacle.problem, hint=advice)
                 if obstacle is missing_pack

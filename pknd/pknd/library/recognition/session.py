@@ -1,4 +1,4 @@
-"""Work through the queue of files, one at a time, for as long as the settings stay the same."""
+"""Background worker that recognises the words of queued files."""
 
 from __future__ import annotations
 
@@ -55,11 +55,11 @@ from pknd.storage.store.records.states import state_of
 _FETCH_TIMEOUT_SECONDS = 60.0
 _GATHER_SECONDS = 1.0
 _RECHECK_SECONDS = 60.0
-"""Pause before a further look for a missing program or content."""
+"""Delay before checking again for a missing program or a file's missing content."""
 _MAX_FILE_BACKOFF_SECONDS, _MAX_MODEL_BACKOFF_SECONDS = 3600.0, 24 * 3600.0
-"""Longest pauses. Each try of a model may download it whole."""
+"""Longest delays between retries. Each retry of a model may download all of it."""
 _MAX_KILLS = 4
-"""So many kills, over 21 minutes, mean that a file needs more memory than there is."""
+"""Limit on kills of a file's reader process. That many, over 21 minutes, mean that memory is too small."""
 _KILLED_MESSAGE = "its reader was killed again and again, perhaps for lack of memory"
 _WAKEUP_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
 _UNSUPPORTED_TYPE_MESSAGES = {
@@ -69,10 +69,12 @@ _UNSUPPORTED_TYPE_MESSAGES = {
 
 
 class _NeedsConsent(RecognitionFailed):
-    """The file is read once the user agrees."""
+    """Signal that a file is recognised only after the user has agreed."""
 
 
 class RecognitionSession:
+    """Worker that recognises the queued files one at a time, for as long as the settings stay the same."""
+
     def __init__(
         self,
         env: Environment,
@@ -85,11 +87,14 @@ class RecognitionSession:
         self._contents, self._scope = contents, scope
         self.engines = RecognitionEngines(env.store, config)
         self.obstacles = dict[str, Obstacle]()
-        """The reason why the files of a kind wait."""
+        """The reason why files have to wait, for each kind (scan or speech)."""
         self.current_file: tuple[str, float | None] | None = None
-        """The title of the file in progress, and its share that is done."""
+        """The title of the file in progress, and the fraction of it that is done."""
         self._paused_until = dict[str | int, float]()
-        """The kinds with an obstacle, and the rows of files with a missing content or a killed reader."""
+        """End of the backoff, by kind of file (after an obstacle) or by a file's row id.
+
+        A single file backs off if its content is missing or its reader process was killed.
+        """
         self._kill_counts = Counter[int]()
         self._failure_counts = Counter[str | int]()
         self._seen_change_count = -1
@@ -129,6 +134,7 @@ class RecognitionSession:
         return file
 
     async def _check_language_packs(self) -> None:
+        """Check tesseract's language packs. If they or the model changed, offer to recognise again."""
         self._next_pack_check = self._env.monotonic() + _RECHECK_SECONDS / 2
         engine_names, missing_packs = {SPEECH: self._model}, list[str]()
         with suppress(MissingDependency, ProcessKilled):  # The first scan reports it.
@@ -140,7 +146,8 @@ class RecognitionSession:
             )
             self.missing_pack = Obstacle(str(pack_error), pack_error.command) if pack_error else None
         try:
-            # An upgrade and another engine offer all files, since SQL cannot tell which a request refuses.
+            # After an upgrade or a change of engine, all files are offered for recognising again. SQL cannot
+            # tell which of them a request would refuse, so those offers are withdrawn afterwards.
             if await self._store.write(
                 partial(queue.record_engines, names=engine_names, missing_packs=missing_packs)
             ):
@@ -151,7 +158,10 @@ class RecognitionSession:
                 raise
 
     def _find_refused_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
-        """List the offered versions that a request would refuse, and whether each has a transcript."""
+        """Find the versions on offer for recognising again that a request would refuse.
+
+        Map the id of each to whether it has a transcript.
+        """
         files = (get_by_rowid(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
         return {
             file.record.id: has_transcript(db, file)
@@ -160,12 +170,13 @@ class RecognitionSession:
         }
 
     def _back_off(self, kind_or_row: str | int, max_seconds: float) -> None:
-        """Pause a kind or a file, four times as long after each failure."""
+        """Postpone a kind of file or a single file, four times as long after each failure."""
         seconds = min(_RECHECK_SECONDS * 4 ** self._failure_counts[kind_or_row], max_seconds)
         self._failure_counts[kind_or_row] += seconds < max_seconds
         self._paused_until[kind_or_row] = self._env.monotonic() + seconds
 
     async def _process_file(self, file: StoredRecord) -> None:
+        """Recognise one file and store the outcome, or back off if the failure may be temporary."""
         kind = recognition_kind_of(file.record) or SCAN
         job, empty_reason = await self._store.read(partial(queue.read_job, version=file)), None
         needs_consent = False
@@ -203,7 +214,8 @@ class RecognitionSession:
                 self.obstacles[kind] = Obstacle(error.message)
                 self._back_off(kind, _MAX_FILE_BACKOFF_SECONDS)
                 return
-            # A role can change back, and a removal be finished. Until then the queue passes over the file.
+            # The user's role may change back, or a member's removal may finish. Until then the queue skips
+            # the file.
             if not await self._store.read(partial(queue.is_in_scope, version=file, scope=self._scope())):
                 return
             problem = error.message
@@ -220,7 +232,10 @@ class RecognitionSession:
     async def _recognise(
         self, file: StoredRecord, job: queue.RecognitionJob
     ) -> tuple[str | None, str | None]:
-        """Recognise what is due of a file. Return why words are missing, or else why it has none."""
+        """Recognise and store the words that a file still needs.
+
+        Return a pair: the reason why some words are missing, or else the reason why the file has no words.
+        """
         version, item = file.record, body_of(file.record)
 
         def read(db: sqlite3.Connection) -> tuple[ItemState, RecognisedText, bool]:
@@ -231,7 +246,7 @@ class RecognitionSession:
                 job.asked and has_erasure(db, version, stored_words(db, version))
             ):
                 raise RecognitionFailed(ERASED_MESSAGE)
-            # A reading that found nothing leaves no record. So the first one here may be a further one.
+            # A run that found no words leaves no record. So even this machine's first run may be a repeat.
             erasures = TeamErasures(db, self._publisher.people)
             if erasures.digest_after(version) not in (b"", job.agreed) and not (
                 job.agreed is None and erasures.is_new_upload(version)

@@ -24,10 +24,11 @@ from pknd.storage.store.store import Store
 _BATCH_FILES = 50
 """Files per transaction, so that other writes wait for milliseconds only."""
 _MAX_LINKING_VERSIONS = 20
-"""Linking versions that are read for one file. The first nearly always decides."""
+"""Limit on the versions that are read to find a link to one file. The first nearly always decides."""
 
 
 async def track_unlinked_files(store: Store) -> None:
+    """Keep checking whether attachments are still linked, and update the search index to match."""
     changed = store.changes.wakeup(Topic.FILE_USES)
     while True:
         while await store.read(partial(stale_files, limit=1)):
@@ -36,6 +37,7 @@ async def track_unlinked_files(store: Store) -> None:
 
 
 def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
+    """Record for a batch of files whether a current item links them, and reindex those that changed."""
     merged_links = cache(partial(_merged_links, db, blocks))
 
     def is_shown_by(version: StoredRecord, file: Cid) -> bool:
@@ -72,7 +74,10 @@ def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict
 
 
 def _recheck_keys(db: sqlite3.Connection, file: Cid) -> set[bytes]:
-    """List the targets by which a new link may name a file, and the items that once had such a link."""
+    """Collect the keys whose change makes it necessary to check an unlinked file again.
+
+    These are the targets by which a new link may name the file, and the items that once had such a link.
+    """
     ids = (file, *earlier_items(db, file))
     targets = [
         *ids,

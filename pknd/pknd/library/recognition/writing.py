@@ -1,4 +1,4 @@
-"""Writing of a file's recognised words as they come."""
+"""Writing of a file's recognised words to records, while the engine produces them."""
 
 from __future__ import annotations
 
@@ -38,10 +38,10 @@ async def write_words(
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
-    """Write each part when it is full, so that the work goes on from there after a restart.
+    """Store recognised words, one part as soon as it is full, so that a restart can resume from there.
 
-    `on_secret` is told of each secret. Raises WriteConflict if the file changes, or another machine is
-    quicker.
+    A passage with a secret is left out, and `on_secret` is called with the secret's kind. Raises
+    WriteConflict if the file changes, or another machine writes the part first.
     """
 
     def check_still_next(db: sqlite3.Connection) -> None:
@@ -82,7 +82,7 @@ async def replace_words(
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
-    """Write a further reading in one commit, so that a restart leaves the earlier one whole.
+    """Recognise a file again and store the words in one commit, so a restart leaves the old ones intact.
 
     Raises RecognitionFailed after it has written the words before the failure.
     """
@@ -105,7 +105,7 @@ async def replace_words(
         except RecognitionFailed as error:
             failure, end = error, min(part.end, stop or part.end)
             if recognition_kind_of(version) == SPEECH and end < (stop or old_words.end):
-                # The last earlier paragraph may go on behind the failure, so it must stay.
+                # The last old paragraph may continue past the point of failure, so it must stay.
                 overlapping = old_part.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
                 end = max(overlapping[-1].position, start) if overlapping else end
         else:
@@ -138,7 +138,7 @@ async def replace_words(
 def _append_step(
     part: RecognisedPart, step: RecognitionStep, gaps: list[int], on_secret: Callable[[str], None]
 ) -> RecognisedPart:
-    """Add a step to a part, and its last position to `gaps` if it has a problem."""
+    """Return a part with a step's words appended. Add the step's last position to `gaps` if it failed."""
     paragraphs = (
         Paragraph(position, collapse_whitespace(text))
         for position, text in step.paragraphs
@@ -149,13 +149,19 @@ def _append_step(
 
 
 def _split_part(long_part: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
-    """Mark only the parts with a gap, since a corrected part keeps its mark through all further readings."""
+    """Split a part into parts that each fit into a comment, and mark those that have a gap.
+
+    The others stay unmarked, since a corrected part keeps its mark whenever the file is recognised again.
+    """
     parts = split_to_fit(long_part, recognition_kind_of(version))
     return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 
 def _is_free_of_secrets(text: str, on_secret: Callable[[str], None]) -> bool:
-    """Check a private file's words too, since they follow it to other readers."""
+    """Tell whether a text has no secret. If it has one, call `on_secret` with its kind.
+
+    A private file's words are checked too, since they follow the file if it gets other readers.
+    """
     data = text.encode()
     if (secret_kind := find_secret_in_content("text.md", data, lambda: data)) is not None:
         on_secret(secret_kind)

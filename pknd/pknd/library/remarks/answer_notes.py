@@ -1,4 +1,4 @@
-"""The notes that come with answers: where each is, whose it is, and which acts delete it."""
+"""Notes that are sent with answers: their state, their origin, and warnings before they are deleted."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ KEPT_NOTE_AUDIENCES = ("circle", "trusted")
 def describe_answer_note(
     db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry
 ) -> AnswerNote | None:
-    """Describe the note of an answer as the user can have it."""
+    """Describe the note that came with an answer: readable, deleted, still on its way, or private."""
     note = answer.enclosure
     post = answer.post
     if note is None:
@@ -67,7 +67,7 @@ def describe_answer_note(
 
 
 def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
-    """Say why the user cannot keep an answer's note for the question's readers. Empty if they can."""
+    """Return why the user cannot keep an answer's note for the question's readers, or "" if they can."""
     audience = side.audience or ""
     if side.owner != view.me or side.referral is not None:
         return "only the person who asked can keep a note"
@@ -91,7 +91,10 @@ def may_write(view: PeopleView, audience: str | None) -> bool:
 
 
 def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
-    """Name the person whose words the author of a referral, a passed-on note or a kept note only carries."""
+    """Return the name of the original writer of a referral, a passed-on note or a kept note.
+
+    The record's author has only forwarded that person's words.
+    """
     item = version.body
     if not isinstance(item, Item) or item.derived_from is None:
         return None
@@ -105,7 +108,7 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
 
 
 def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> NoteOrigin | None:
-    """Find the writer and the answer of an enclosure or a kept note."""
+    """Find out who wrote an enclosure or a kept note, and with which answer it came."""
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
     item = body_of(version)
@@ -133,7 +136,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
 
 
 def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Tell the writer of a sent note that an edit does not reach its copies."""
+    """Warn the writer of a note that was sent with an answer that an edit does not reach its copies."""
     comment = enclosing_comment(db, version.item_id, view.me) if is_enclosure(version) else None
     if comment is None or not isinstance(comment.body, Comment):
         return ()
@@ -147,7 +150,7 @@ def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: R
 
 
 def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Tell that a comment on a passed-on note does not reach its writer."""
+    """Warn that a comment on a passed-on note does not reach the note's writer."""
     speaker = speaker_of(db, version) if version.kind == "note" else None
     return (f"{speaker} does not get it; reply to the answer that brought this note",) if speaker else ()
 
@@ -155,9 +158,10 @@ def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: R
 def warn_of_lost_notes(
     db: sqlite3.Connection, view: PeopleView, item: Cid, dropped: Collection[Record] | None = None
 ) -> Iterator[str]:
-    """Name the received and kept notes that go when a question or referral ends or gets other readers.
+    """Yield a warning for each received or kept note that is deleted with a question or referral.
 
-    With `dropped`, only these of its versions and comments are deleted.
+    That happens when the item ends or gets other readers. If `dropped` is given, only those versions and
+    comments of the item are deleted.
     """
     if state_of(db, item).kind != "question":
         return
@@ -176,7 +180,7 @@ def warn_of_lost_notes(
 
 
 def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
-    """Tell that a question in the trash stays with the people who got it from a friend."""
+    """Warn that a trashed question stays with the people to whom a friend passed it on."""
     if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
         return
     for answer in thread_of(side).values():
@@ -187,7 +191,10 @@ def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: C
 
 
 def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
-    """Say whether a note goes with some records. A referral ends with the version that it quotes."""
+    """Return a phrase that says whether an answer's note is deleted with the records `dropped`, or "".
+
+    A referral ends with the version that it quotes.
+    """
     if answer.post.comment_id in map(first_version_id, (record for record in dropped if not record.is_item)):
         return "is deleted too"
     versions = {record.id for record in dropped if record.is_item}
@@ -211,6 +218,7 @@ def _describe_kept_deletion(view: PeopleView, side: Side, kept_copy: StoredRecor
 
 
 def _note_label(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
+    """Name an answer's note for a message, with its writer and its recipient."""
     enclosure = _find_enclosure(db, answer.post)
     note = f"the note {body_of(enclosure.record).title!r}" if enclosure else "a note"
     writer = answer.speaker or _display_name(view, answer.post.author)
@@ -229,7 +237,7 @@ def _find_enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
 
 
 def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
-    """Find the person for whom a comment's own enclosure is sealed."""
+    """Find the person for whom a comment's enclosure is encrypted."""
     if post.comment.speaker:
         return addressee_of(side, post)
     if post.author != side.owner:
@@ -241,7 +249,7 @@ def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
 
 
 def _recipient_name(view: PeopleView, side: Side, post: Post) -> str:
-    """Name the last reader of a comment's note."""
+    """Return the name of the final recipient of a comment's note."""
     if not post.comment.onward:
         return _display_name(view, _enclosure_reader(side, post))
     if side.referral:

@@ -69,7 +69,8 @@ def read_comment_page(
             comments += _find_replies(comment_list, comments)
         comments += _find_ancestors(comment_list, comments)
     elif comments and count <= PAGE_LENGTH:
-        # Two edits at once are one comment. Over several pages both count, since both take a place there.
+        # Two concurrent edits count as one comment. With several pages both count, since each takes a
+        # position there.
         count = len({(comment.record.author, first_version_id(comment.record)) for comment in comments})
     unique_comments = {comment.rowid: comment for comment in comments}.values()
     return CommentPage(
@@ -98,6 +99,7 @@ def _parent_ids(comments: Iterable[StoredRecord]) -> set[Cid]:
 
 
 def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
+    """Find the comments to which `comments` reply, and their parents in turn, up to a limit."""
     ancestors, seen_ids = list[StoredRecord](), set[Cid]()
     while comments and len(ancestors) < _MAX_EXTRA_COMMENTS:
         seen_ids.update(first_version_id(comment.record) for comment in comments)
@@ -123,10 +125,7 @@ def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> li
 def _find_open_threads(
     db: sqlite3.Connection, comment_list: CommentList, view: PeopleView, known_rows: set[int]
 ) -> list[StoredRecord]:
-    """Select unresolved comments that quote a passage, to show beside the text.
-
-    Skip the row ids `known_rows`.
-    """
+    """Find unresolved comments that quote a passage, to show beside the text. Skip `known_rows`."""
     older = (
         comment
         for comment in comment_list.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH)

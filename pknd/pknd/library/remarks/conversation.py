@@ -1,4 +1,4 @@
-"""A question's conversation in the reply types of the control API."""
+"""Conversion of a question's conversation into the reply types of the control API."""
 
 from __future__ import annotations
 
@@ -32,6 +32,7 @@ from pknd.storage.store.settings import SKIPPED_QUESTION
 
 
 def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
+    """Summarise a question's conversation: its status, its solution, and who passes it on."""
     choice = solution_choice_of(side)
     solution = solution_of(side)
     edited_answer = choice.answer if choice and not choice.is_valid else None
@@ -64,7 +65,10 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
 def add_conversation_details(
     db: sqlite3.Connection, view: PeopleView, records: Iterable[model.Record], comments: list[Comment]
 ) -> list[Comment]:
-    """Give the comments on a question their speakers, notes and ways. A doubled copy stands once."""
+    """Add to each comment on a question its speaker, its note, and who would get a reply to it.
+
+    A comment that a go-between has copied twice is listed once.
+    """
     records = list(records)
     question = current_version(db, records[0].item_id) if records else None
     if question is None or question.record.kind != "question":
@@ -85,7 +89,7 @@ def add_conversation_details(
 
 
 def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.Record) -> tuple[str, ...]:
-    """Tell the writer of an answer, before its edit is stored, that the edit ends the mark "solved"."""
+    """Warn an answer's writer, before their edit is stored, that it ends the mark "solved"."""
     side = read_side(db, answer.item_id) if answer.item else None
     if side is None or side.version is None or side.version.kind != "question" or side.owner is None:
         return ()
@@ -147,12 +151,12 @@ def _describe_comment(
 
 
 def _is_connected(view: PeopleView, name: str | None) -> bool:
-    """Tell whether a connection has this name. A go-between tells no more than a name."""
+    """Tell whether the user is connected with a person of this name. A go-between reveals only names."""
     return any(" ".join(view.names.get(person, "").split()) == name for person in view.team_of_two_people)
 
 
 def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:
-    """Mark a comment that stops at the go-between, although it stands in a conversation through her."""
+    """Return a label for a comment that the go-between does not pass on, or "" for other comments."""
     if post.comment.speaker or side.owner is None:
         return ""
     if side.referral and not post.comment.onward and post.author != side.owner:
@@ -181,7 +185,7 @@ def _credit_line(view: PeopleView, answer: Post) -> str:
 
 
 def _unique_by_go_between(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
-    """Name each go-between once. She still passes the question on while one of her referrals lasts."""
+    """Keep one entry for each go-between, who passes the question on as long as any referral lasts."""
     by_go_between: dict[str, PassedOn] = {}
     for referral_progress in progress:
         if referral_progress.carrier not in by_go_between or by_go_between[referral_progress.carrier].ended:

@@ -1,4 +1,4 @@
-"""Quotes that may have erased words: their comments missed an erasure (SPEC, Pages, Levels)."""
+"""Filtering of quotes that may repeat erased words, since they predate an erasure (SPEC, Pages, Levels)."""
 
 from __future__ import annotations
 
@@ -17,12 +17,16 @@ from pknd.storage.store.records.states import state_of
 
 
 class QuoteFilter:
-    """The quotes of one item that readers may see. Without `files`, no doubtful one is shown."""
+    """Filter that keeps an item's erased words out of the quotes in its comments.
+
+    Without `files` the current text cannot be read, so all doubtful quotes are hidden.
+    """
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles | None, item: Cid) -> None:
         self._db, self._files, self._item = db, files, item
 
     def visible_quote(self, comment: Comment) -> Quote | None:
+        """Return a comment's quote without any words that may have been erased, or None."""
         if (quote := comment.quote) is None or not self._has_erasure:
             return quote
         if (version := get_record(self._db, comment.about)) is not None and version.shown:
@@ -59,5 +63,5 @@ class QuoteFilter:
 
 
 def _alphanumerics(text: str) -> str:
-    """Reduce a text to what its source and its rendered form share."""
+    """Keep only letters and digits, which a text's source and its rendered form have in common."""
     return "".join(filter(str.isalnum, text))

@@ -33,14 +33,14 @@ _OBSTACLE_MESSAGES = {
 
 @value_class
 class OtherSide:
-    """A `ForwardingRoute` in words."""
+    """The person behind a go-between, with texts that tell the user whether a comment reaches them."""
 
     crossing: ForwardingRoute
     name: str
     readers: str
-    """All who read a copy."""
+    """Description of all the people who can read a forwarded comment."""
     problem: str
-    """The reason why they get none, or empty."""
+    """The reason why a comment is not forwarded to them, or "" if it is."""
 
     @property
     def go_between(self) -> AuthorId:
@@ -50,7 +50,11 @@ class OtherSide:
 def describe_other_side(
     side: Side, view: PeopleView, about: Cid, comment_id: Cid | None = None
 ) -> OtherSide | None:
-    """Find the other side for a comment on a question, or for a reply to its comment `about`."""
+    """Describe the person behind a go-between who would get the user's comment on a question.
+
+    `about` is the version or comment that it responds to. `comment_id` is its own id, if it exists already.
+    Return None if there is no such person.
+    """
     if side.version is None or side.version.kind != "question":
         return None
     crossing = find_forwarding_route(side, view, about, comment_id)
@@ -71,6 +75,7 @@ def describe_other_side(
 def read_other_side(
     db: sqlite3.Connection, view: PeopleView, question: Record, about: Cid, comment_id: Cid | None = None
 ) -> OtherSide | None:
+    """Load a question's conversation from the store, and pass it to `describe_other_side`."""
     if question.kind != "question":
         return None
     parent = get_record(db, about)
@@ -79,7 +84,7 @@ def read_other_side(
 
 
 def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
-    """Tell whether a person is the one who gets the enclosure of a passed-on comment."""
+    """Tell whether a person is the recipient of the enclosure of a passed-on comment."""
     if (
         isinstance(comment := copy.body, Comment)
         and comment.encloses
@@ -94,7 +99,7 @@ def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Recor
 def onward_notices(
     db: sqlite3.Connection, view: PeopleView, question: Record, new_comment: Record
 ) -> tuple[str, ...]:
-    """Say whether the other side gets a comment that the user has just written."""
+    """Return notices that say whether the person behind a go-between gets the user's new comment."""
     if not isinstance(comment := new_comment.body, Comment):
         return ()
     other_party = read_other_side(db, view, question, comment.about, first_version_id(new_comment))

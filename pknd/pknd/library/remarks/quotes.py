@@ -28,7 +28,7 @@ _RENDERER_IDLE_SECONDS = 60.0
 
 
 class QuoteMissingError(DomainError):
-    """The text lacks the quoted words, which the message repeats."""
+    """Error that an item's text does not contain the quoted words. The message repeats them."""
 
 
 class QuoteService:
@@ -101,6 +101,7 @@ class QuoteService:
         return await asyncio.to_thread(locate_all)
 
     async def _load_passages(self, item: ItemDetail) -> QuotableText | None:
+        """Return an item's text as readers see it, prepared for finding quotes. None if it has none."""
         if item.spoken and item.media_type != "text/markdown":
             utterances = (*item.spoken, *item.heard)
             lines = (

@@ -78,13 +78,13 @@ class RemarkRelay:
 
     def _forward(self, db: sqlite3.Connection, gate: Gate, pending: PendingRelay) -> None:
         extra = carried(pending.record, supporting_records(db, pending.record))
-        # It is planned inside its transaction.
+        # No preconditions are needed, since the record is planned inside its own transaction.
         draft = UnsignedRecord(
             KIND, pending.audience, pending.item, (), extra, pending.record.expires, preconditions=()
         )
         record = sign_draft(self._env, draft)
         if open_relay_cached(record.block) is None:
-            # Readers would keep it without effect, and the next look would write it again.
+            # Readers would store an invalid record without effect, and the next check would write it again.
             log.event("remarks.not_passed_on", LogLevel.WARNING, remark=cid_text(pending.record.id))
         else:
             gate.store(record)

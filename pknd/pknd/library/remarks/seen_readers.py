@@ -47,11 +47,10 @@ def check_readers_unchanged(
     typed_ref: str = "",
     now: int = 0,
 ) -> None:
-    """Raise ReadersChangedError if an item's audience has changed since the user read the versions
-    `shown_ids`.
+    """Raise ReadersChangedError if an item's audience has changed since the user read it.
 
-    Older clients leave `shown_ids` empty. The check then goes by `typed_ref`, the id or title that the user
-    entered.
+    `shown_ids` are the versions that the user saw. Older clients leave them out. The check then goes by
+    `typed_ref`, the id or title that the user entered.
     """
     state = state_of(db, current_item_id(db, item))
     seen_versions = [cid for version_id in shown_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
@@ -78,7 +77,7 @@ def _has_any_version(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid])
 
 
 def _is_id_of_item(db: sqlite3.Connection, typed_ref: str, item: Cid) -> bool:
-    """Tell whether the user's input `typed_ref` is the id, or an id prefix, of `item` or one of its records.
+    """Tell whether `typed_ref` is the id, or an id prefix, of `item` or one of its records.
 
     An item gets a new id when its audience changes, so a match shows that the user means the new audience.
     """
@@ -91,7 +90,7 @@ def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, n
     """Tell whether another person widened an item's audience recently, maybe as the user wrote a remark."""
     audience = state_of(db, item).audience or PUBLIC
     old_states = [state_of(db, old_item) for old_item in earlier_items(db, item)]
-    # A retracted item has no audience left. An item that was never held had no reader on this machine.
+    # A retracted item has no audience left. An item that was never stored here had no reader on this machine.
     is_wider = any(
         widens_audience(old_state.audience or PUBLIC, audience, view)
         if old_state.kind

@@ -80,7 +80,7 @@ _DOUBLE_CLICK_MS = 60_000
 
 @value_class
 class SignedEnclosure:
-    """A signed note for one person and then its pictures, which are stored with their comment."""
+    """Signed records that are stored with a comment: a note for one person, followed by its pictures."""
 
     versions: Sequence[SignedDraft]
     introduces: bool = False
@@ -118,7 +118,7 @@ class RemarkService:
     ) -> Remark:
         """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread.
 
-        The versions `extra_versions` a verdict are stored in its commit.
+        With a verdict, `extra_versions` are stored in the same commit.
         """
         text = request.text if request.mark is None else _prefix_with_mark(request.text, request.mark)
         text = validate_text(without_petnames(self._people.view, text), "comment")
@@ -176,7 +176,11 @@ class RemarkService:
     def find_target(
         self, db: sqlite3.Connection, ref: str, request: CommentRequest
     ) -> tuple[ItemState, StoredRecord, Cid]:
-        """Find the item that a comment is on, and the id of the version or comment that it is about."""
+        """Find what a new comment is on.
+
+        Return the item's state, its version, and the id of the version or comment that the new one responds
+        to.
+        """
         target = find_record(db, ref)
         reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
         if isinstance(target.record.body, Comment):
@@ -396,7 +400,7 @@ class RemarkService:
         web_page = await store.read(
             lambda db: entry_as_web_page(item.title, read_bookmark_note(db, store.files, item))
         )
-        # Nothing of an earlier bookmark for other readers is in this one.
+        # The new bookmark takes nothing from an earlier one that was for other readers.
         request = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
         prepared = await asyncio.to_thread(
             prepare_publication, store, self._publisher, request, web_page, default_audience=audience
@@ -416,6 +420,7 @@ class RemarkService:
     def _read_own_remarks(
         self, db: sqlite3.Connection, ref: str, kind: str
     ) -> tuple[ItemState, StoredRecord, list[StoredRecord]]:
+        """Return an item's state, its version, and the user's remarks of one `kind` on it."""
         target, state = find_with_state(db, ref)
         if not isinstance(target.record.body, Item):
             raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {target.record.kind}", "name a page or file")
@@ -432,6 +437,7 @@ class RemarkService:
         audience: str | None = None,
         extra_versions: Sequence[SignedDraft] = (),
     ) -> Remark:
+        """Check, sign and store a remark, and return the API reply with warnings for the user."""
         readers = audience
         if readers is None:
             view = self._people.view
@@ -477,8 +483,8 @@ class RemarkService:
             warnings += mention_warnings
             if body.onward:
                 _check_size(body.text, "answer", MAX_ANSWER_BYTES)
-        # The first version names the remark; the current one is named as well, so that a clock that was set
-        # back does not hide the change.
+        # The first version's id identifies the remark. The current version is listed too, so that a clock
+        # that was set back does not hide the change.
         replaces = () if previous is None else tuple(dict.fromkeys((first_version_id(previous), previous.id)))
         preconditions = [not_ended_or_erased(state, target.record.id)]
         draft = UnsignedRecord(
@@ -510,10 +516,7 @@ class RemarkService:
     async def _retract_own(
         self, target: StoredRecord, existing: Sequence[StoredRecord], error_message: str
     ) -> Remark:
-        """Retract the user's remarks `existing` on an item.
-
-        If there are none, fail with the message `error_message`.
-        """
+        """Retract the user's remarks on an item. If there are none, fail with `error_message`."""
         if not existing:
             raise DomainError(ErrorCode.CONFLICT, error_message)
         audiences = {first_version_id(remark.record): remark.record.audience for remark in existing}
@@ -524,6 +527,7 @@ class RemarkService:
         return self.build_reply(record, target)
 
     def build_reply(self, record: Record, target: StoredRecord, *, unchanged: bool = False) -> Remark:
+        """Build the API reply for a remark on the item `target`, with warnings for the user."""
         audience = record.audience or PUBLIC
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
         view, author = self._people.view, only_member(audience)
@@ -574,8 +578,7 @@ def _quoted_version_ids(
 ) -> list[str]:
     """Return the ids of the versions that the user was reading when quoting a passage.
 
-    These are the ids `version_ids` in the request, if all are stored versions of the item, else the id of
-    `target`.
+    These are the request's `version_ids` if all are stored versions of the item, or else the id of `target`.
     """
     versions = load_versions(
         db, [cid for version_id in version_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
@@ -603,7 +606,7 @@ def _quoted_title(target: StoredRecord) -> str:
 
 
 def validate_text(text: str, kind: str) -> str:
-    """Normalize and validate the text of a remark.
+    """Normalise and validate the text of a remark, and return it.
 
     Raises:
         DomainError: it is empty, too long, or has invalid characters.

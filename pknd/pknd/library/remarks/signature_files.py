@@ -36,6 +36,7 @@ def export_file_name(title: str, ending: str) -> str:
 
 
 def check_content_size(versions: Iterable[Record]) -> None:
+    """Raise DomainError if the contents of `versions` are too large for a file of signatures."""
     total = sum(payload.size for version in versions if (payload := body_of(version).payload))
     if total > MAX_CONTENT_BYTES:
         message = f"the content has {size(total)}, and a file of signatures holds {size(MAX_CONTENT_BYTES)}"
@@ -49,7 +50,10 @@ def build_signature_file(
     versions: Sequence[Record],
     sign_offs: Iterable[SignOff],
 ) -> bytes:
-    """Write the sign-offs on `versions`. Raises DomainError if this machine lacks a part."""
+    """Build the verifiable file of the sign-offs on `versions`, signed by this machine.
+
+    Raises DomainError if a content or a signer's device record is missing here.
+    """
     check_content_size(versions)
     keys, circle, marks = (
         env.keys,

@@ -50,7 +50,10 @@ def describe_comments(
     versions: Container[Cid],
     files: BlockFiles | None = None,
 ) -> tuple[Comment, ...]:
-    """Convert an item's comments to the API's format, oldest first. `files` is for `QuoteFilter`."""
+    """Convert an item's comments to the API's format, oldest first.
+
+    `versions` has the ids of the item's versions. `files` lets `QuoteFilter` read the item's text.
+    """
     if not comments:
         return ()
     quotes = QuoteFilter(db, files, comments[0].record.item_id)
@@ -58,7 +61,7 @@ def describe_comments(
     first_ids: dict[Cid, Cid] = {}
     for stored in comments:
         comment_id = first_version_id(stored.record)
-        # Two edits at once leave two versions: the later one counts.
+        # Two concurrent edits leave two versions of a comment. The later one counts.
         newest[stored.record.author, comment_id] = stored.record
         first_ids |= dict.fromkeys((stored.record.id, *stored.record.replaces), comment_id)
     first_times = times_of(
@@ -120,7 +123,7 @@ def with_remark_details(
     """
     state = state_of(db, shown_versions[0].record.item_id)
     if state.earlier_items and controls_item(state, view):
-        # The newest arrival stands in for the clock.
+        # No clock is available here, so use the time at which the newest record arrived.
         [now] = db.execute("SELECT received FROM record ORDER BY rowid DESC LIMIT 1").fetchone()
         for suggestion in find_open_suggestions(db, earlier_items(db, state.item), now):
             added = describe_comments(

@@ -92,7 +92,7 @@ def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
 def _escape_cell(cell: str) -> str:
     """Keep a spreadsheet from reading a name as a formula, a number or a date."""
     cell = "".join(" " if category(char) in ("Cc", "Zl", "Zp") else char for char in cell).strip()
-    # A spreadsheet that parts cells at semicolons begins a new one after each.
+    # A spreadsheet that splits cells at semicolons begins a new cell after each.
     cell = re.sub(r";(?=[\s\"]*[=+@-])", ";'", cell)
     # A word before numbers may be a month, in any language.
     is_text = not cell or (
@@ -108,8 +108,7 @@ def _format_utc(time_ms: int) -> str:
 def choose_signed_versions(ledger: SignOffLedger, version_ids: set[str]) -> list[StoredRecord]:
     """Choose which signed text of an item to export, and return the versions that it is merged from.
 
-    These must include the version ids in `version_ids`. If `version_ids` is empty, choose the latest signed
-    text.
+    These must include all of `version_ids`. If that is empty, choose the latest signed text.
     """
     ledger.check_may_see()
     bases = [

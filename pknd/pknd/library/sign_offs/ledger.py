@@ -50,10 +50,7 @@ from pknd.storage.store.records.version_list import version_number
 
 
 class SignOffLedger:
-    """Reader of one item's sign-offs in one transaction.
-
-    `shown_ids` has the ids of the displayed versions.
-    """
+    """Reader of one item's sign-offs in one transaction. `shown_ids` are the displayed versions."""
 
     def __init__(
         self,
@@ -108,6 +105,7 @@ class SignOffLedger:
 
     @cached_property
     def own_reads(self) -> list[SignOff]:
+        """The user's own "I have read this" signatures, oldest first."""
         return self.list_marks(READ, author=self.view.me)
 
     @property
@@ -117,9 +115,11 @@ class SignOffLedger:
         )
 
     def can_manage(self, request: SignOffRequest) -> bool:
+        """Tell whether the user may manage a read request, as its asker or as an admin."""
         return self.is_admin or request.first.asker == self.view.me
 
     def is_awaiting_user(self, request: SignOffRequest) -> bool:
+        """Tell whether an open read request asks the user, who has not signed for it yet."""
         is_open = self.is_signable and request.ended_by is None and request.is_addressed_to(self.view.me)
         return is_open and not any(request.request_id in sign_off.answers for sign_off in self.own_reads)
 
@@ -137,12 +137,12 @@ class SignOffLedger:
         }
 
     def members_without_key(self, people: Iterable[AuthorId]) -> set[AuthorId]:
-        """Return the members among `people` who lack a key to decrypt the item's current text."""
+        """Return those of the given members who lack a key to decrypt the item's current text."""
         scopes = {version.scope for version in load_versions(self.db, self.current_ids)}
         return {person for person, epochs in self._readable_epochs(people) if not scopes <= epochs}
 
     def members_shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
-        """Return the members among `people` who cannot decrypt a read request or the item's current text."""
+        """Return those of the given members who cannot decrypt a read request or the current text."""
         scopes = {self._stored_by_id[sign_off.record.id].scope for sign_off in request.sign_offs}
         without_request = {
             person for person, epochs in self._readable_epochs(people) if scopes.isdisjoint(epochs)
@@ -150,6 +150,7 @@ class SignOffLedger:
         return without_request | self.members_without_key(people)
 
     def _readable_epochs(self, people: Iterable[AuthorId]) -> list[tuple[AuthorId, set[bytes]]]:
+        """Pair each of `people` who joined without the history with the epochs that they can decrypt."""
         if (circle := self.circle) is None:
             return []
         return [(person, set(circle.readable_by(person))) for person in people if not circle.has_past(person)]
@@ -157,9 +158,9 @@ class SignOffLedger:
     def choose_request(
         self, id_prefix: str | None, requests: Iterable[SignOffRequest]
     ) -> SignOffRequest | None:
-        """Find a read request by the id prefix `id_prefix`, among the requests that the user manages.
+        """Find a read request by `id_prefix`, among the `requests` that the user manages.
 
-        Without `id_prefix`, return the newest one, preferring open requests and then the user's own.
+        Without a prefix, return the newest one, preferring open requests and then the user's own.
         """
         candidates = [request for request in requests if self.can_manage(request)]
         if not id_prefix:
@@ -192,6 +193,7 @@ class SignOffLedger:
         return public_name(self.view, self.state.circle, author)
 
     def describe_text(self, base: Collection[Cid]) -> SignedText:
+        """Describe the text of the versions `base`: their ids, their numbers, and whether it is displayed."""
         if (key := frozenset(base)) not in self._texts:
             versions = [
                 version
@@ -213,11 +215,12 @@ class SignOffLedger:
         """
         if find_text_origins(self.db, base) != find_text_origins(self.db, self._shown_ids):
             return False
-        # Any writer can call a version a join, so the words are compared.
+        # Any writer can label a version as a mere merge, so the contents are compared.
         content = self._comparable_content(base)
         return content is not None and content == self._comparable_content(self._shown_ids)
 
     def _comparable_content(self, versions: Collection[Cid]) -> object:
+        """Return a value that is equal for versions with the same content, or None if that is unknown."""
         stored_versions = load_versions(self.db, versions)
         bodies = [version.record.body for version in stored_versions if isinstance(version.record.body, Item)]
         if not bodies or len(bodies) < len(versions):
@@ -273,6 +276,7 @@ class SignOffLedger:
         return signatures[-1] if signatures else None
 
     def status(self) -> Standing:
+        """Summarise the open requests, the user's signature, the approval, and what the user may do."""
         confirmations = [
             verdict
             for verdict in marked_comments(self.db, self.state.item, STILL_TRUE, author=self.view.me)
@@ -305,6 +309,10 @@ class SignOffLedger:
             raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins see who has read it")
 
     def build_report(self, id_prefix: str | None) -> SignOffRecord:
+        """Report who has signed or still has to, with the item's requests and approvals.
+
+        `id_prefix` chooses the read request. Raises DomainError if the user may not see the report.
+        """
         self.check_may_see()
         request, reads = self.choose_request(id_prefix, self.requests), self.list_marks(READ)
         latest_reads = {sign_off.record.author: sign_off for sign_off in reads}
@@ -352,7 +360,7 @@ class SignOffLedger:
 def read_sign_off_status(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown_ids: Collection[Cid]
 ) -> Standing | None:
-    """Return the sign-off status to display with the `shown_ids` versions, or None if it is empty."""
+    """Return the sign-off status to display with the versions `shown_ids`, or None if it is empty."""
     status = SignOffLedger(db, files, view, item, shown_ids).status()
     return None if status == Standing() else status
 
@@ -372,7 +380,8 @@ def list_inbox_requests(db: sqlite3.Connection, files: BlockFiles, view: PeopleV
             if is_own and ledger.members_shut_out(request, ledger.asked_members(request)):
                 descriptions.append(ledger.describe_with_counts(request))
             elif asker not in askers and ledger.is_awaiting_user(request):
-                # One signature answers them all, and nobody can fill an inbox from one page.
+                # One signature answers all of an asker's requests. Listing only one keeps a single page from
+                # flooding the inbox.
                 askers.add(asker)
                 descriptions.append(ledger.describe_request(request))
     waiting = (read_request for read_request in descriptions if read_request.waits or read_request.shut_out)

@@ -33,7 +33,7 @@ def has_seen_current_text(ledger: SignOffLedger, now: int) -> bool:
     known = known_texts(ledger)
     if any(ledger.describe_text(text_ids).is_current for text_ids in known):
         return True
-    # An own version may have the words of a suggestion that was taken without a question.
+    # The user's own version may contain a suggestion that was accepted automatically.
     if len(ledger.current_ids) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
         return False
     base = ledger.current_ids

@@ -87,6 +87,8 @@ class _SignOffDraft:
 
 
 class SignOffService:
+    """Service for read requests, signatures and approvals on a team's pages and files."""
+
     def __init__(
         self,
         env: Environment,
@@ -115,9 +117,11 @@ class SignOffService:
         return await self._query_ledger(ref, lambda ledger: ledger.describe_people(ledger.members))
 
     async def report(self, ref: str, choice: RequestChoice) -> SignOffRecord:
+        """Report who has signed an item, and who still has to."""
         return await self._query_ledger(ref, lambda ledger: ledger.build_report(choice.request))
 
     async def export_table(self, ref: str, choice: RequestChoice) -> Exported:
+        """Export an item's sign-offs as a CSV table."""
         return await self._query_ledger(
             ref, lambda ledger: export_table(ledger.build_report(choice.request), ledger)
         )
@@ -237,6 +241,8 @@ class SignOffService:
         return reply
 
     async def approve(self, ref: str, request: SignRequest) -> SignOffWritten:
+        """Approve a text as an admin. Concurrent versions are first merged into one, if possible."""
+
         def check(ledger: SignOffLedger) -> tuple[Cid, ...]:
             base = self._require_no_conflicts(ledger, _versions_to_sign(ledger, ref, request.shown))
             if not ledger.is_admin:
@@ -451,6 +457,7 @@ class SignOffService:
         return signed_draft.record.id
 
     def _require_no_conflicts(self, ledger: SignOffLedger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+        """Return `base`, but raise DomainError if it is the current text and has merge conflicts."""
         is_merged = len(base) > 1 and set(base) == set(ledger.current_ids)
         text = current_text(ledger.db, self._env.store.files, ledger.state.item) if is_merged else None
         if text is not None and text.conflicts:
@@ -486,8 +493,7 @@ def _named_version(ledger: SignOffLedger, ref: str) -> list[Cid]:
 
 
 def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str]) -> tuple[Cid, ...]:
-    """Find the versions to sign: the ids `shown_ids`, else the version that `ref` names, else the current
-    text.
+    """Find the versions to sign: `shown_ids`, else the version that `ref` names, else the current text.
 
     Raises DomainError if they cannot be signed.
     """
@@ -518,12 +524,13 @@ def _fulfils_request(ledger: SignOffLedger, base: Collection[Cid], request: Sign
         return True
     is_current = ledger.describe_text(base).is_current
     if not (numbers := ledger.describe_text(requested_ids).numbers):
-        # The asked version may be on its way, unless it was erased or lies in a past that the user lacks.
+        # The requested version may still arrive, unless it was erased or is part of a history that the user
+        # cannot read.
         is_erased = not dropped_versions(db, ledger.state.item).isdisjoint(requested_ids)
         has_past = ledger.circle is not None and ledger.circle.has_past(ledger.view.me)
         return is_current and (is_erased or not has_past)
     is_later = max(ledger.describe_text(base).numbers, default=0) > max(numbers)
-    # A version that was written at the same time as the asked one lacks its changes.
+    # A version that is concurrent with the requested one lacks its changes.
     return is_later and (is_current or set(requested_ids).isdisjoint(ledger.state.heads))
 
 
@@ -567,6 +574,7 @@ def _draft_read_request(
     *,
     original: SignOffRequest | None = None,
 ) -> _SignOffDraft:
+    """Draft a request to read the versions `base`. With `original`, it repeats or amends that request."""
     names = "".join(f" @{' '.join(ledger.public_name(person).split())[:32]}" for person in people)
     text = f"{MARK_TEXTS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
     fields: dict[str, Value] = {"due": due} if due else {}

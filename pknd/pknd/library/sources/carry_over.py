@@ -56,7 +56,7 @@ def carry_over_metadata(
         return parsed
     old_text = parse_stored_text(db, files, file_version)
     if old_text is None:
-        # Such a file says nothing of itself; its title is its name.
+        # Such a file has no metadata of its own, so its name is its title.
         name = parsed.title if parsed.url is not None else item.name
         old_text = old_file = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
     else:

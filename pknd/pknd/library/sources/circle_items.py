@@ -84,7 +84,7 @@ def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tu
 
 
 def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
-    """Map folders to the hashed titles and names of their items that have ended, or had words erased."""
+    """Map each folder to the hashed titles and names of its items that ended or had words erased."""
     query = (
         "SELECT item FROM item_state WHERE circle = ? AND state NOT NULL"
         " AND EXISTS (SELECT 1 FROM record WHERE record.item = item_state.item AND kind = 'drop')"
@@ -108,7 +108,8 @@ def link_to_existing_item(
         [stored.record for stored in stored_versions(db, state.item) if stored.shown],
         possible_sizes(parsed),
     )
-    # The version that came of the file is best: later ones with its text only have other fields.
+    # Prefer a version that was imported from a file. Later versions with the same text differ only in
+    # metadata.
     for version in (
         *(record for record in records if body_of(record).source),
         *(record for record in records[::-1] if not body_of(record).source),
@@ -116,7 +117,7 @@ def link_to_existing_item(
         if (payload := body_of(version).payload) and payload.size in sizes and has_content(version, parsed):
             return Source(file, state.item, version.id)
     base = last_imported_version(db, state.item) or _last_by_owner(state, records)
-    # A newcomer may hold only colleagues' edits. They must stay current.
+    # A new member may have stored only colleagues' edits. They must stay current.
     return Source(replace(file, digest=b"", content=b""), state.item, state.item if base is None else base.id)
 
 
@@ -144,7 +145,7 @@ def _last_by_owner(state: ItemState, records: list[Record]) -> Record | None:
 def _find_by_source_hash(
     db: sqlite3.Connection, circle: str, path_hashes: Collection[bytes]
 ) -> Iterator[tuple[Cid, bytes]]:
-    """Yield (item, path hash) for each item last imported from a file whose path hash is in `path_hashes`."""
+    """Yield (item, path hash) for each item last imported from a file with one of the `path_hashes`."""
     rows = db.execute(
         "SELECT record.item, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
         " WHERE circle = ? AND folder NOT NULL AND +shown AND source_hash NOT NULL",

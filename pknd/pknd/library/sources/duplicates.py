@@ -30,7 +30,7 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 @value_class
 class _DuplicatePair:
-    """Two items that may be duplicates. The item `local` was published from a file on this machine."""
+    """Versions of two items that may be duplicates. `local` was published from a file on this machine."""
 
     source: Source
     local: Record
@@ -111,6 +111,7 @@ class DuplicateItems:
 
 
 def _match_key(record: Record) -> object:
+    """Return a key that is equal for versions that may have been imported from the same file."""
     item = record.body
     if not isinstance(item, Item) or item.payload is None:
         return record.id
@@ -150,7 +151,7 @@ def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
         or not is_complete(db, other_version.rowid)
     ):
         return "the other copy has not arrived whole"
-    # Both machines choose the same copy, also while they are apart.
+    # Both machines choose the same copy, even while they are not connected.
     if (local_first.record.time, local_first.record.id) < (other_first.record.time, other_first.record.id):
         return "the spare one is on the other machine"
     rows = db.execute(

@@ -52,8 +52,10 @@ def may_have_erased_words(
 
 
 def erasure_level_for_file(db: sqlite3.Connection, state: ItemState) -> int | None:
-    """Give the item's level to a file that `may_have_erased_words` has passed, or that its user has checked.
+    """Return the erasure level for a file's next version: the item's level, if that is proven.
 
-    A file's version follows the file's last one, however old, and would otherwise be late each time.
+    Call it only for a file that passed `may_have_erased_words`, or that the user has checked. A file's
+    version follows the file's previous one, however old, so without the level it would be a late edit each
+    time.
     """
     return state.level if is_level_proven(db, state) else None

@@ -23,7 +23,7 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 
 
 class ExistingItemMatcher:
-    """Finds a file's existing item when this machine has no record of publishing the file.
+    """Matcher of files to existing items, for files that this machine has no record of publishing.
 
     That happens after the database was lost, or if another of the user's machines published the file.
     """
@@ -40,7 +40,8 @@ class ExistingItemMatcher:
         if not self._may_lack_sources:
             return
         allows_old_version = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
-        # A file here may be older than the item that another machine or a colleague has gone on with.
+        # The local file may match an old version, if another machine or a colleague has changed the item
+        # since.
         for length, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
             " FROM payload JOIN record ON record.rowid = payload.record"
@@ -65,7 +66,7 @@ class ExistingItemMatcher:
             if record.item_id not in self._matched_items and has_content(record, parsed):
                 self._matched_items.add(record.item_id)
                 self._by_size_and_name[_size_and_name(record)].remove(record)
-                # With no digest it counts as changed, and its next version says what the file says.
+                # Without a digest the file counts as changed, so the next version gets the file's metadata.
                 digest = file.digest if _may_come_from_file(record, parsed) else b""
                 source = Source(replace(file, digest=digest), record.item_id, record.id)
                 self.matched_sources.append(source)
@@ -143,6 +144,7 @@ def _size_and_name(record: Record) -> tuple[int, str | None]:
 
 
 def _has_same_metadata(record: Record, parsed: ParsedContent) -> bool:
+    """Tell whether a version has a file's title, tags, kind and date. Only texts are compared."""
     item = record.body
     if isinstance(item, Item) and item.payload is not None and not is_text(item.payload):
         # Its title and text come from the content, which is the same.

@@ -47,7 +47,7 @@ def versions_replaced_by_file(
         if (last_imported := last_imported_version(db, source.item)) is not None:
             return find_replaced_ids(db, [last_imported.id])
         return (_base_before_audience_change(db, files, source) or min(dropped or state.earlier_items),)
-    # Own changes of fields alone are carried over, and need no merge.
+    # The user's own changes of metadata alone are carried over, and need no merge.
     same_text_ids = [
         head.id for head in own_heads(db, state, me) if parse_stored_text(db, files, head) == stored_content
     ]
@@ -67,7 +67,7 @@ def last_imported_version(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
-    """Return the hash by which an import would find a circle's item."""
+    """Return the hash of the file path by which an import would find a circle's item."""
     if state.circle is None:
         return None
     if (version := last_imported_version(db, state.item)) is not None:

@@ -63,10 +63,7 @@ def find_source(
 def find_moved_source(
     db: sqlite3.Connection, file: SourceFile, matched_paths: Collection[Path]
 ) -> Source | None:
-    """Find the item of a file by its content.
-
-    Other files were already matched to the paths in `matched_paths`.
-    """
+    """Find the item of a moved file by its content. Skip `matched_paths`, which other files have claimed."""
     same_digest = [
         source
         for source in sources_with_digest(db, file.digest)
@@ -87,7 +84,7 @@ def find_moved_source(
     same_name = [source for source in same_content if source.path.name == file.path.name]
     if same_name or not is_distinctive(file.content):
         return max(same_name, key=lambda source: _common_tail_length(source.path, file.path), default=None)
-    # Of several files with one content nothing says which this one was.
+    # If several files had this content, there is no way to tell which one this was.
     return same_content[0] if len(same_content) == 1 else None
 
 
@@ -100,10 +97,7 @@ def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source
 
 
 def _may_have_moved(source: Source, path: Path, matched_paths: Collection[Path]) -> bool:
-    """Tell whether a published file may have moved to `path`.
-
-    Old paths in `matched_paths` are already matched.
-    """
+    """Tell whether a published file may have moved to `path`, unless its old path is in `matched_paths`."""
     if source.path in matched_paths or source.path.is_relative_to(EXPORTS_ROOT) != path.is_relative_to(
         EXPORTS_ROOT
     ):
@@ -120,7 +114,7 @@ def _common_tail_length(left: Path, right: Path) -> int:
 
 def find_source_path(db: sqlite3.Connection, item: Cid) -> Path | None:
     """Find the existing file that an item is published from, if there is one."""
-    # A file that was renamed has left its earlier names.
+    # After a rename, the file's earlier paths no longer exist.
     return next((path for path in paths_of(db, {item})[item] if os.path.lexists(path)), None)
 
 
@@ -153,7 +147,7 @@ def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     """Hash a file's metadata and content, to detect later changes."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if parsed.media_type in ONCE_PLAIN_TEXT:
-        # As earlier releases digested it, so that a retracted mail does not count as a changed file.
+        # Hash it as earlier releases did, so that a retracted mail does not count as a changed file.
         parsed = replace(parsed, kind=ItemKind.NOTE, media_type="text/plain")
     fields = (
         parsed.kind,
@@ -183,7 +177,7 @@ def digest_of_content(data: bytes) -> bytes:
 
 
 def is_distinctive(digest: bytes) -> bool:
-    """Tell whether a digest is that of a content which two files will not have by chance."""
+    """Tell whether a digest is of a content so long that two files will not share it by chance."""
     return len(digest) == _DIGEST_BYTES
 
 

@@ -119,7 +119,10 @@ class AudienceRules:
 
 @value_class
 class FilePlan:
-    """Decision on how to publish one file: as a new item, as a new version, or not at all."""
+    """Decision on how to publish one file: as a new item, as a new version, or not at all.
+
+    `is_same` means that the file is unchanged. `left` is the audience that the file leaves, if any.
+    """
 
     file: SourceFile
     audience: str
@@ -176,7 +179,7 @@ def plan_file(
     audience, reason = rules.decide(old_audience)
     make_plan = partial(FilePlan, preconditions=(precondition, not_ended_or_erased(state)))
     if state.ended:
-        # Nothing can follow the placeholder, so only a new item could have the file.
+        # An ended item takes no further version, so the file could only become a new item.
         if source.digest == file.digest and audience == old_audience:
             return make_plan(
                 file,
@@ -201,13 +204,13 @@ def plan_file(
         and source.digest != file.digest
         and _may_be_unchanged(db, file, source, file_version or current)
     ):
-        # With the old digests, so that a restored item gets the change.
+        # Keep the old digests, so that the item gets the change once it is restored.
         file, trash_warning = replace(source.file, path=file.path), _RESTORE_FIRST_WARNING
     is_same = source.digest == file.digest and (
         is_fixed
         or not _needs_version(db, file, source, file_version, current, people.me, keep_metadata=keep_metadata)
     )
-    # A follower gets here only after the file was touched, so it reads a large one just once.
+    # A followed folder gets here only after the file was touched, so a large file is read just once.
     if is_same and rules.keeps_existing and not is_fixed and file_version is not None:
         is_same = not _has_hidden_change(file.path, file_version.record)
     # A reader's file is refused when it is signed.
@@ -231,7 +234,7 @@ def plan_file(
 def _may_be_unchanged(
     db: sqlite3.Connection, file: SourceFile, source: Source, file_version: StoredRecord
 ) -> bool:
-    """Tell whether a file may have another digest only because pkn titles, tags or converts it otherwise."""
+    """Tell whether a file's digest may differ only because pkn now titles, tags or converts it otherwise."""
     if file.content and file.content == source.file.content:
         return True
     is_generated = file.path.is_relative_to(EXPORTS_ROOT) or is_converted(db, source.path)
@@ -257,14 +260,17 @@ def _needs_version(
     if file_version is None or file_version.record.author != me:
         return False
     item = body_of(file_version.record)
-    # A file gives back a missing content, but not one that a later version has replaced.
+    # The file can restore missing content, unless a later version has replaced that content.
     if item.payload == body_of(current.record).payload and not is_content_stored(db, file_version):
         return True
     return keep_metadata and _lacks_camera_metadata(item, file.path)
 
 
 def _has_hidden_change(path: Path, version: Record) -> bool:
-    """Tell whether a large file has changed, though its size and time have not. Its digest has only those."""
+    """Tell whether a large file's content has changed, although its size and mtime have not.
+
+    The digest of such a file covers only those two.
+    """
     payload = body_of(version).payload
     try:
         stat = path.stat()
@@ -308,7 +314,7 @@ def draft_file_version(
     if plan.left is not None:
         if state.kind == ItemKind.PAGE and parsed.kind is ItemKind.NOTE:
             parsed = replace(parsed, kind=ItemKind.PAGE)
-        # A colleague's item goes on, whatever becomes of the user's copy of its file.
+        # A colleague's item continues, whatever becomes of the user's copy of its file.
         lineage = state.lineage if is_own(state, people.me) else ()
         return replace(draft, parsed=parsed).with_fields(was=lineage), None
     file_version, own_versions, title = (

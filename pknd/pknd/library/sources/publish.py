@@ -104,7 +104,7 @@ def capture_input(request: PublishRequest) -> PublishInput:
         )
     if request.text is not None and len(parts) == 1:
         parsed = capture_markdown(request.text, fallback_title="")
-        # Of what its author wrote no line is the title before the front matter is told from it.
+        # Take the title from the text only after the front matter has been split off.
         title = parsed.title or derive_title(parsed.excerpt or parsed.text or "")
         titled = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))
         return PublishInput(apply_request_fields(titled, request))
@@ -149,9 +149,9 @@ def prepare_publication(
     default_audience: str,
     is_attached: bool = False,
 ) -> UnchangedItem | tuple[PlannedWrite, SignedDraft]:
-    """Turn a publish request into (draft, signed version), without storing anything. This call blocks.
+    """Turn a publish request into (planned write, signed version), without storing anything.
 
-    `default_audience` is the default audience.
+    Return `UnchangedItem` instead if no new version is needed. This call blocks.
     """
     publish_input = replace(
         _with_circles(capture_input(request), publisher.people, request.audience), web_page=web_page
@@ -323,7 +323,7 @@ def _update_bookmark(
         and not has_page(record)
         and (reason := _reason_to_stay_private(publish_input, request))
     ):
-        # The user has shared the address, and nothing of what is behind it.
+        # The user has shared only the URL, and not the text of its web page.
         web_page = WebPage()
         warnings.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = restore_hidden_comments(db, record, read_bookmark_note(db, files, item))
@@ -405,6 +405,7 @@ def _matches_request(db: sqlite3.Connection, record: Record, request: PublishReq
 
 
 def apply_request_fields(parsed: ParsedContent, request: PublishRequest) -> ParsedContent:
+    """Return parsed content with the title, tags, kind, language and date that a request sets."""
     tags = tuple(dict.fromkeys((*parsed.tags, *clean_tags(request.tags))))
     return replace(
         parsed,
@@ -418,6 +419,7 @@ def apply_request_fields(parsed: ParsedContent, request: PublishRequest) -> Pars
 
 
 def parse_language(text: str | None) -> str | None:
+    """Convert a language that the user typed into its tag. Raise DomainError if it is invalid."""
     if text is None:
         return None
     try:

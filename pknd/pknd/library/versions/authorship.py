@@ -1,4 +1,4 @@
-"""The test of whether a text is the user's alone, so that they may hand out a copy."""
+"""Check that a text is the user's own work, so that they may hand out a copy."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _MAX_CUTTING_DEPTH = 8
 
 
 def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
-    """Tell whether an item is no team's or other person's, and no cutting of such a one."""
+    """Tell whether an item is the user's own work, as is each item that it was cut from.
+
+    An item of a team, a feed or another person does not count.
+    """
     version = current_version(db, item)
     for _ in range(_MAX_CUTTING_DEPTH):
         if version is None or not isinstance(body := version.record.body, Item):

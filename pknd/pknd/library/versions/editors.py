@@ -27,7 +27,7 @@ def is_own(state: ItemState, me: AuthorId) -> bool:
 
 
 def is_own_version(state: ItemState, version: Record, me: AuthorId) -> bool:
-    """Tell whether the user wrote a version of an item of their own. An edit makes no other page theirs."""
+    """Tell whether the user both wrote a version and created its item. Editing it is not enough."""
     return version.author == me and is_own(state, me)
 
 
@@ -85,13 +85,17 @@ def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
 
 
 def check_not_ended(state: ItemState) -> None:
+    """Raise DomainError if an admin has erased an item, or moved it to other readers."""
     if state.ended:
         act = "moved it to other readers" if state.ended == ENDED_MOVED else "erased it for good"
         raise DomainError(ErrorCode.RETRACTED, f"an admin has {act}", "ask an admin of the team")
 
 
 def check_not_late(state: ItemState, version: Record) -> None:
-    """Refuse to publish a late text whole. A file has no draft, so restoring it is the only way."""
+    """Raise DomainError if a version is a text that missed an erasure, and may have the erased words.
+
+    Other files pass, since they have no draft and can only be restored whole.
+    """
     if version.id in state.late_versions and mergeable_type(version):
         raise DomainError(
             ErrorCode.CONFLICT,

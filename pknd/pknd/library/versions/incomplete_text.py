@@ -11,6 +11,7 @@ AWAITED_CHANGE_WARNING = "A newer change has not arrived yet."
 
 
 def incomplete_item_warning(item: ItemDetail) -> str:
+    """Build the warning that an item's displayed text lacks some changes, or return ""."""
     return incomplete_text_warning(len(set(item.heads).difference(item.shown)), is_awaited=bool(item.awaited))
 
 

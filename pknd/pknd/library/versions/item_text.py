@@ -77,10 +77,9 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
 
 
 def merged_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> ItemText | None:
-    """Return an item's merged text, to show in place of the version `version`.
+    """Return an item's merged text, to show in place of `version`.
 
-    Return None if `version` is an old version, if the item's text is that of `version` alone, or if the
-    item's text cannot be read.
+    Return None if `version` is old, if it alone makes up the item's text, or if that text cannot be read.
     """
     state = state_of(db, version.record.item_id)
     differs_from_version = state.is_current(version.record.id) and state.text_merge.merged != (
@@ -92,17 +91,14 @@ def merged_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord
 def merge_version_texts(
     db: sqlite3.Connection, files: BlockFiles, versions: Sequence[StoredRecord]
 ) -> ItemText | None:
-    """Merge the texts of the `versions` versions of an item. Return None unless all of them can be merged."""
+    """Merge the texts of some versions of an item. Return None unless all of them can be merged."""
     wording = plan_version_merge(db, versions)
     text = read_merged_text(db, files, wording)
     return text if text is not None and not wording.unmerged and text.ids == wording.merged else None
 
 
 def plan_version_merge(db: sqlite3.Connection, versions: Sequence[StoredRecord]) -> TextMerge:
-    """Plan how to merge the `versions` versions of an item.
-
-    For its current versions, reuse the stored plan.
-    """
+    """Plan how to merge some versions of an item. For its current versions, reuse the stored plan."""
     if len(ids := {version.record.id for version in versions}) < 2:
         return wording_of(versions[0].record) if versions else TextMerge()
     item = versions[0].record.item_id
@@ -130,4 +126,5 @@ def load_full_history(db: sqlite3.Connection, item: Cid) -> VersionHistory:
 
 
 def load_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[StoredRecord]:
+    """Load the records with these ids, skipping those that are not stored."""
     return [stored for cid in ids if (stored := get_record(db, cid)) is not None]

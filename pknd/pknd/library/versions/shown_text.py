@@ -73,7 +73,7 @@ async def fetch_current_text(
 async def fetch_merged_text(
     store: Store, contents: ContentReader, versions: Sequence[StoredRecord], timeout_s: float
 ) -> ItemText | None:
-    """Merge the texts of the `versions` versions, or return None if that fails.
+    """Merge the texts of some versions of an item, or return None if that fails.
 
     Missing texts are fetched from peers for at most `timeout_s` seconds.
     """

@@ -79,7 +79,7 @@ def order_replaced_ids(versions: Sequence[StoredRecord], bases: Iterable[Cid]) -
     newest_bases = ancestry.newest(bases)
     ancestor_ids = ancestry.upto(newest_bases)
     ancestors = [version.record for version in versions if version.record.id in ancestor_ids]
-    # By what each author replaced, since clocks may be wrong.
+    # Find each author's newest version from what they replaced, since clocks may be wrong.
     outdated = {(record.author, cid) for record in ancestors for cid in record.replaces}
     newest_per_author = [record.id for record in ancestors if (record.author, record.id) not in outdated]
     # The list is cut at a limit, so each author's newest version goes near the front. If it were cut off,

@@ -68,6 +68,7 @@ def with_edit_rights(
 def _preview_pending_edits(
     db: sqlite3.Connection, version: StoredRecord, detail: ItemDetail, view: PeopleView
 ) -> WaitingEdits | None:
+    """Return a page's text with the user's edits that its owner has yet to accept, or None if none apply."""
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
     page, shown_ids = (

@@ -123,7 +123,7 @@ def find_open_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int
 
 
 def suggestions_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Map the ids of an item's versions made by accepting a suggestion to the comment that suggested it."""
+    """Map the id of each version that resulted from an accepted suggestion to that suggestion."""
     return {
         version: comment.record
         for cid, reply in decisions_on(db, item).items()

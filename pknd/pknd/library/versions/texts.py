@@ -89,7 +89,7 @@ class MissingText(LookupError):
 
 
 def make_text_lookup(loaded: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
-    """Make a function that returns a version's text from `loaded`, a map of version ids to loaded texts.
+    """Make a function that returns a version's text from `loaded`, a map of version ids to texts.
 
     The function raises MissingText for an id that is not in the map. None means the text is unavailable.
     """
@@ -119,6 +119,7 @@ async def compare_in_thread(work: Callable[[], T]) -> T:
 
 
 def check_no_conflict_marks(text: str, sources: Sequence[str]) -> None:
+    """Raise DomainError if a text still has conflict marks that are in none of its `sources`."""
     if mark_count := marks_left(text, sources):
         raise DomainError(
             ErrorCode.CONFLICT,
