@@ -1,4 +1,4 @@
-"""What every service of the daemon works with; time and randomness come from here and nowhere else."""
+"""The shared dependencies of all the daemon's services, and their only source of time and randomness."""
 
 from __future__ import annotations
 
@@ -12,7 +12,11 @@ from pknd.storage.store.store import Store
 
 @value_class
 class Environment:
-    """`now` gives milliseconds since the epoch, `monotonic` seconds; `random_bytes` is the system's."""
+    """The home folder, store, keys, clocks and random source that every service works with.
+
+    `now` returns milliseconds since 1970, and `monotonic` seconds. `random_bytes` is the system's random
+    source.
+    """
 
     home: Path
     store: Store

@@ -11,7 +11,7 @@ from pknd.base.errors import DomainError
 from pknd.storage.store.engine.lock import LOCK_NAME
 
 _FOLDER_MODE = 0o700
-# By any of these a folder is known as a home, so that its mode may be tightened.
+# A folder with any of these names in it is a home, so its permissions may be tightened.
 _HOME_MARKERS = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
 _VOLUME_SYSTEM_FILES = frozenset(
     {"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"}
@@ -19,13 +19,15 @@ _VOLUME_SYSTEM_FILES = frozenset(
 
 
 class HomeUnusable(DomainError):
+    """The folder cannot be used as a home."""
+
     def __init__(self, message: str, hint: str) -> None:
         super().__init__("home-unusable", message, hint)
 
 
 @value_class
 class Home:
-    """Paths in one home; `folder` is absolute, with symbolic links resolved."""
+    """The paths of the files in one home. `folder` is absolute, with symbolic links resolved."""
 
     folder: Path
 
@@ -51,7 +53,7 @@ class Home:
 
     @property
     def last_start(self) -> Path:
-        """File with the settings that the command line of the last run gave."""
+        """File with the settings from the command line of the last run."""
         return self.folder / "last-start.json"
 
     @property
@@ -61,10 +63,10 @@ class Home:
 
 
 def open_home(folder: Path) -> Home:
-    """Open the home at `folder`; make it if there is none.
+    """Open the home at `folder`, and create it if it is missing.
 
-    An empty folder, or one that is a home already, is closed to others. Any other folder is refused rather
-    than changed: a mistyped PKN_HOME must not lock its owner's files away.
+    An empty folder or an existing home is made private. Any other folder is refused rather than changed, so
+    that a mistyped PKN_HOME cannot lock its owner's files away.
 
     Raises:
         HomeUnusable: it is not a folder, not ours, holds other things, or cannot be made.
@@ -95,6 +97,6 @@ def open_home(folder: Path) -> Home:
                 "name a new folder with --home",
             )
         system.make_private(folder)
-    # At each start, since a copy of a home may be private and still lack this.
+    # Do this at each start, since a copy of a home may be private and still be open to sandboxed processes.
     system.close_to_sandbox(folder)
     return Home(folder)

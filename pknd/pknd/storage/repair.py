@@ -1,7 +1,8 @@
-"""`python -m pknd.storage.repair HOME check|run`: look for damage in the database of a home, or repair it.
+"""`python -m pknd.storage.repair HOME check|run`: the program that checks or repairs a home's database.
 
-For `pkn repair` alone: it prints one JSON document. While it repairs it holds the home's lock, so that
-neither a daemon nor a second repair begins. The home changes only when the new database is whole and on disk.
+Only `pkn repair` runs it. It prints one JSON document. While it repairs, it holds the home's lock, so that
+neither a daemon nor a second repair can start. The home changes only when the new database is complete and on
+disk.
 """
 
 from __future__ import annotations
@@ -61,20 +62,25 @@ from pknd.storage.store.social.recovery import begin_recovery, recovery_progress
 from pknd.storage.store.store import BLOCKS_NAME
 
 _MAX_LISTED_LOSSES = 1000
-"""Titles and files that are listed."""
+"""Maximum number of lost titles, and of lost files, that the report lists."""
 _INTERRUPTED = "a repair was interrupted"
 
 
 @dataclass(slots=True)
 class RepairReport:
-    """What came back, and what did not.
+    """The result of a check or repair: the damage, the recovered data and the lost data.
 
-    `backup`: when the backup was made that was used (ms since 1970), `from_backup` its items; `salvaged`:
-    records that only the damaged database had; `items`: all that are here now. `missing_own`,
-    `missing_others`: records that it counted and that cannot be read; None where that is not known. `texts`:
-    titles of own items whose text is lost; `sources`: imported files whose items are lost.
-    `set_up_as_of_backup`: whom the user trusts, and the keys of circles, may be as old as the backup.
-    `trust_as_of`: the time of the own state that they were taken from instead (ms since 1970).
+    `saved` is the folder with the damaged files. `backup` is the time of the backup that was used (ms since
+    1970), and `from_backup` counts its items. `salvaged` counts the records that only the damaged database
+    had, and `items` all items after the repair.
+
+    `missing_own` and `missing_others` count the records that the damaged database counted and that cannot be
+    read, or are None if unknown. `texts` has the titles of own items whose text is lost, and `sources` the
+    imported files whose items are lost.
+
+    `set_up_as_of_backup` means that the user's trust and the keys of circles may be as old as the backup. If
+    they were taken from the user's recovery records instead, `trust_as_of` is the time of that state (ms
+    since 1970).
     """
 
     problem: str | None = None
@@ -94,7 +100,7 @@ class RepairReport:
 
 @value_class
 class _Owner:
-    """The person whose home this is, and the device, as their keys say."""
+    """The home's owner and this device, as read from the key files."""
 
     author: AuthorId
     device_key: Ed25519Key | None
@@ -102,7 +108,7 @@ class _Owner:
 
 
 def check(home: Path) -> RepairReport:
-    """Look for damage, beside a daemon that may run; nothing is changed.
+    """Check the database for damage without changing anything. The daemon may be running.
 
     Raises:
         DomainError: the database cannot be read for another reason.
@@ -134,17 +140,17 @@ def repair(home: Path, *, now: int) -> RepairReport:
             shutil.copyfile(backup, new_database)
             report.backup = backup_time(backup)
         files = BlockFiles(home / BLOCKS_NAME)
-        # SQLite pages of it are missing, of whichever tables.
+        # A damaged log means that pages are missing, and they may belong to any table.
         report.set_up_as_of_backup = find_wal_problem(database) is not None
         with contextlib.closing(open_database(new_database)) as target:
             report.from_backup = store_counts(target).items
-            # Its header is on disk, where a damaged one may have to be replaced by it.
+            # Write the new database's header to disk, since it may have to replace the damaged header.
             target.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
             with open_damaged_database(
                 database, work_dir=work_dir, backup=backup, new_database=new_database
             ) as source:
                 _fill_new_database(report, source, target, files, _read_owner(home), now)
-            # Closing does it too, but hides that there was no room.
+            # Closing would checkpoint too, but would hide a full disk.
             target.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
             saved_folder = save_damaged_database(database, now=now)
             _save_unused_blocks(target, files, saved_folder)
@@ -187,7 +193,7 @@ def _fill_new_database(
         forget_lost_files(target, files)
         if report.set_up_as_of_backup:
             if me is not None:
-                # The backup's key may be known to somebody who has lost the user's trust since.
+                # The backup's key may be known to a person whom the user no longer trusts.
                 end_epoch(target, me, TRUSTED)
             # So the next start asks friends for a newer own state.
             OWN_STATE.remove(target)
@@ -198,7 +204,7 @@ def _fill_new_database(
             "SELECT path FROM source WHERE record NOT IN (SELECT id FROM record)"
             " AND record NOT IN (SELECT id FROM retracted_record)"
         ).fetchall()
-        # Else they would count as imported.
+        # Otherwise these files would count as imported.
         target.executemany("DELETE FROM source WHERE path = ?", lost_sources)
     report.sources = [os.fsdecode(path) for (path,) in lost_sources[:_MAX_LISTED_LOSSES]]
     report.texts = _titles_of_lost_texts(target, me)[:_MAX_LISTED_LOSSES]
@@ -206,9 +212,9 @@ def _fill_new_database(
 
 
 def _restore_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key, now: int) -> int | None:
-    """Take trust and keys from the newest recovery records that are here; return the time of that state.
+    """Restore trust and keys from the newest stored recovery records. Return the time of that state.
 
-    A backup, or half of a damaged table, does not say whose trust the user has withdrawn since.
+    A backup, or half of a damaged table, does not show whom the user has stopped trusting since.
     """
     begin_recovery(target, now)
     restore_state(target, me, [key], now=now, repairing=True)
@@ -219,7 +225,7 @@ def _restore_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key
 def _count_missing_records(
     source: sqlite3.Connection, target: sqlite3.Connection, me: AuthorId | None, salvaged: SalvageResult
 ) -> tuple[int | None, int | None]:
-    """How many records the damaged database counted, of the user and of others, that are not here now."""
+    """Count the damaged database's records that the new one lacks, as (the user's, other people's)."""
     query = "SELECT scope, author, period, count FROM period_sum"
     try:
         target_counts = {
@@ -231,7 +237,7 @@ def _count_missing_records(
             own, others = (own + missing, others) if author == me else (own, others + missing)
     except (sqlite3.Error, TypeError, ValueError):
         return None, None
-    # What has expired meanwhile was counted too.
+    # Records that have expired meanwhile were counted too.
     refused = salvaged.refused.get(me or b"", 0)
     return max(own - refused, 0), max(others - (salvaged.refused.total() - refused), 0)
 
@@ -272,7 +278,7 @@ def _read_owner(home: Path) -> _Owner | None:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """0 with what was found, 1 with an error."""
+    """Run the check or repair. Print the report and return 0, or print an error and return 1."""
     system.keep_new_files_private()
     folder, action = arguments
     home = home_folder(folder)

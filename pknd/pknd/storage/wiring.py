@@ -1,4 +1,4 @@
-"""Wiring of the home: its store, settings and backups."""
+"""Construction of the storage subsystem's services: store, settings and backups."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ from pknd.storage.store.changes import Topic
 
 
 class StorageWing:
+    """The storage subsystem's services and background loops."""
+
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
         self.env, self.config, self.home = env, config, home
         self.backups = NightlyBackups(env, config)
@@ -28,6 +30,7 @@ class StorageWing:
         self.loops: dict[str, Loop] = {"back up": self.backups.run}
 
     def max_disk(self) -> int:
+        """Return the limit on the disk space for other people's items, in bytes."""
         return self.config.config.disk_limit(self.env.home)
 
     async def disk_alerts(self) -> list[Alert]:

@@ -1,1 +1,1 @@
-"""Backups of a whole home as one encrypted file, and the way back."""
+"""Backups of a whole home as one encrypted file, and their restoration."""

@@ -42,7 +42,7 @@ _MIN_PASSPHRASE_CHARS = 8
 
 
 def main() -> int:
-    """Do what the arguments say; the exit status is 1 after an error."""
+    """Run the action that the arguments name. Return the exit status, which is 1 after an error."""
     arguments = _build_parser().parse_args()
     system.keep_new_files_private()
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
@@ -82,6 +82,7 @@ def main() -> int:
 
 
 def _words_unseen_field(home: Home) -> dict[str, bool]:
+    """Return the result's field that warns if only recovery words that were never shown open the backups."""
     return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys))}
 
 
@@ -103,7 +104,7 @@ def _restore(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
 
 
 def _set_passphrase(home: Home) -> bool:
-    """Whether there is one now; an empty one takes it away."""
+    """Set the backup passphrase from standard input, or remove it if empty. Return whether one is set."""
     if read_author_id(home.keys) is None:
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)

@@ -1,4 +1,4 @@
-"""Backups that lack something, and earlier ones that a new backup must not displace."""
+"""Tracking of incomplete backups, and of earlier backups that a new one must not replace."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.storage.store.pause import Rollback
 
 INCOMPLETE_SUFFIX = ".incomplete"
 _MISSING_LIST_FILE = "backup-lacks.json"
-"""A file, since a backup is made beside the daemon, which alone writes to the database."""
+"""This is a file because backups run in another process, and only the daemon writes to the database."""
 _MAX_LISTED_NAMES = 3
 
 
@@ -25,7 +25,7 @@ def incomplete_backup_path(path: Path) -> Path:
 
 
 def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback | None, *, now: int) -> bool:
-    """Tell whether a file is a backup of another identity, or of a time that this home has lost."""
+    """Tell whether a file is a backup of another identity, or from a period that a rollback has undone."""
     if not path.is_file():
         return False
     try:
@@ -38,7 +38,7 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
 
 
 def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:
-    """Remember for the status which contents the last backup lacks."""
+    """Save the names of the contents that the last backup lacks, for the status to show."""
     list_file = home / _MISSING_LIST_FILE
     if not missing_names:
         list_file.unlink(missing_ok=True)
@@ -48,7 +48,7 @@ def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[st
 
 
 def incomplete_backup_alerts(home: Path) -> list[Alert]:
-    """Tell of a last backup that lacks contents; blocking."""
+    """Return an alert if the last backup lacks contents. This blocks."""
     try:
         summary = json.loads((home / _MISSING_LIST_FILE).read_bytes())
     except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""New backup: a snapshot of the database, the keys, the settings, and the contents of own items."""
+"""Creation of a backup: a database snapshot, the keys, the settings, and the contents of own items."""
 
 from __future__ import annotations
 
@@ -42,16 +42,19 @@ from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.people import device_block
 
 Progress = Callable[[int, int, str], None]
-"""Bytes done, bytes in all (0: not known), and what is being done."""
+"""Callback that gets the bytes done, the total bytes (0 if unknown), and the name of the current step."""
 _PLACE_IN_ROW = 0
 _PLACE_OWN_FILE = 2
 
 
 @value_class
 class BackupReport:
-    """Summary of a new backup. `lost`: own contents that are no longer on this machine, as their files
-    changed. `lacking` names the current items whose content is not in it. `earlier` is where a backup was
-    kept that this one did not replace."""
+    """Summary of a new backup.
+
+    `lost` counts own contents that are no longer on this machine because their files changed. `lacking` names
+    the current items whose content is not in the backup. `earlier` is the path of an earlier backup that was
+    kept instead of being replaced.
+    """
 
     file: str
     bytes: int
@@ -71,10 +74,10 @@ def make_backup(
     progress: Progress,
     mark_incomplete: bool = False,
 ) -> BackupReport:
-    """Write a backup, read it back whole, and only then put it in the place of `target`. The daemon may run.
+    """Write a backup, verify it by reading it back, and only then move it to `target`. The daemon may run.
 
-    One that lacks contents gets another name if `target` exists, or if it is to be `mark_incomplete` in any
-    case.
+    A backup that lacks contents gets ".incomplete" in its name if `target` exists, or always with
+    `mark_incomplete`.
 
     Raises:
         DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
@@ -141,7 +144,7 @@ def make_backup(
 
 @contextlib.contextmanager
 def _snapshot_database(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connection, IO[bytes]]]:
-    """The database as it is now: a connection to a copy of it, and the copy as a file."""
+    """Copy and check the database. Yield a connection to the copy, and the copy as an open file."""
     remove_orphaned_snapshots(home.folder)
     with tempfile.TemporaryDirectory(prefix=snapshot_prefix(), dir=home.folder) as folder:
         path = Path(folder) / DATABASE_NAME
@@ -177,12 +180,12 @@ def _write_archive(
     with_files: bool,
     progress: Progress,
 ) -> set[int]:
-    """Write everything; return the rows of the records whose contents are lost."""
+    """Write keys, settings, database and own blocks. Return the rows of records whose contents are lost."""
     blocks = _own_blocks(db, author, with_files=with_files)
     database_size = os.fstat(copy.fileno()).st_size
     total, done, lost_rows = database_size + sum(size for _, size in blocks), database_size, set[int]()
     files = BlockFiles(home.blocks)
-    # As a stream: memory stays what it is, however much there is.
+    # Streaming keeps memory constant, however large the backup is.
     with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
         for path in (*(home.keys / name for name in KEY_FILES), home.config):
             if path.exists():
@@ -207,7 +210,7 @@ def _write_archive(
 
 
 def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set[int]) -> tuple[str, ...]:
-    """Name the current items without their content, by their files where they have one.
+    """List the current own items whose content is missing, by source path or else by title.
 
     A content that is on another machine of the user and never was on this one does not count.
     """
@@ -231,7 +234,7 @@ def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set
 
 
 class _ProgressReader(io.RawIOBase):
-    """A file that tells how far it was read."""
+    """A file wrapper that reports its position after each read."""
 
     def __init__(self, file: IO[bytes], on_progress: Callable[[int], None]) -> None:
         self._file = file
@@ -250,7 +253,7 @@ def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None
 
 
 def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
-    """(block, bytes) of own items, those left out that lie in the database."""
+    """List (CID, size) of the blocks of own items, except the blocks stored inside the database."""
     # The command may read a database that an earlier program wrote.
     kept_blocks_sql = "UNION SELECT cid FROM kept_block" if has_kept_tables(db) else ""
     rows = db.execute(

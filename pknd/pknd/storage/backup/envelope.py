@@ -1,4 +1,4 @@
-"""The file of a backup: a header that names who can open it, then an encrypted stream (SPEC, On disk)."""
+"""The backup file format: a header that says who can open it, then an encrypted stream (SPEC, On disk)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 MAGIC = b"pkn backup 1\n"
 FRAME_BYTES = 256 * 1024
-"""Of the plaintext; only the last frame may be shorter."""
+"""Plaintext bytes in each encrypted frame. Only the last frame may be shorter."""
 SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES
 _SIGNATURE_DOMAIN = b"pkn backup v1\n"
 _LENGTH_BYTES = 4
@@ -49,21 +49,25 @@ class BackupDamaged(DomainError):
 
 @value_class
 class Header:
-    """`key_boxes` hold the stream's key for the author and, with `salt`, for a passphrase."""
+    """The unencrypted header of a backup file.
+
+    `key_boxes` hold the stream's key, encrypted for the author and, if there is a `salt`, for a passphrase.
+    """
 
     author: AuthorId
     time: int
     key_boxes: tuple[bytes, ...]
     salt: bytes | None
     encoded: bytes
-    """The encoding of the header, which belongs to each frame."""
+    """The header's bytes. Each frame is authenticated together with their digest."""
 
     def decrypt_stream_key(self, reader: Ed25519Key) -> bytes | None:
+        """Return the stream's key, or None if `reader` opens none of the key boxes."""
         return next((key for box in self.key_boxes if (key := reader.open_box(box)) is not None), None)
 
 
 def passphrase_key(passphrase: str, salt: bytes) -> Ed25519Key:
-    """The key pair of a passphrase (Argon2id); takes about a second and 256 MiB, as guessing shall."""
+    """Derive a key pair from a passphrase by Argon2id. This takes about 1 s and 256 MiB, to slow guessing."""
     normalised = unicodedata.normalize("NFKC", passphrase).encode()
     seed = nacl.pwhash.argon2id.kdf(
         KEY_BYTES,
@@ -76,7 +80,7 @@ def passphrase_key(passphrase: str, salt: bytes) -> Ed25519Key:
 
 
 class EncryptingWriter(io.RawIOBase):
-    """Writes a backup's header, then encrypts what it is given; `close` ends the stream."""
+    """A stream that writes a backup's header, then encrypts all that is written. `finish` ends it."""
 
     def __init__(
         self,
@@ -89,7 +93,7 @@ class EncryptingWriter(io.RawIOBase):
         passphrase: tuple[bytes, bytes] | None,
         random_bytes: Callable[[int], bytes],
     ) -> None:
-        """`passphrase`: salt and public key."""
+        """Write the header. `passphrase` is the passphrase's salt and public key."""
         self._file = file
         self.key = random_bytes(KEY_BYTES)
         readers = [DeviceId(author)] + ([] if passphrase is None else [DeviceId(passphrase[1])])
@@ -101,7 +105,7 @@ class EncryptingWriter(io.RawIOBase):
         }
         if passphrase is not None:
             fields["salt"] = passphrase[0]
-        # Boxes can be made by anybody: only a device of the author can sign for what is in this stream.
+        # Anyone can make key boxes, so a device of the author signs the header and the stream's key.
         fields["sig"] = device_key.sign(_message_to_sign(encode(fields), self.key))
         header = encode(fields)
         self._header_digest = _digest(header)
@@ -135,7 +139,7 @@ class EncryptingWriter(io.RawIOBase):
 
 
 class DecryptingReader(io.RawIOBase):
-    """Decrypts a backup's stream; each frame is checked before any of it is given."""
+    """A stream that decrypts a backup. Each frame is authenticated before any of it is returned."""
 
     def __init__(self, file: IO[bytes], header: Header, key: bytes) -> None:
         self._file = file
@@ -161,7 +165,7 @@ class DecryptingReader(io.RawIOBase):
         return count
 
     def verify_to_end(self, progress: Callable[[int], None]) -> None:
-        """Read to the end. Raises BackupDamaged."""
+        """Read to the end, authenticating every frame. Raises BackupDamaged."""
         while not self._ended:
             self._read_frame()
             progress(self._file.tell())
@@ -184,7 +188,7 @@ class DecryptingReader(io.RawIOBase):
 
 
 def read_header(file: IO[bytes]) -> Header:
-    """The header of a backup; the file is then at the stream's beginning.
+    """Read a backup's header, and leave the file at the start of the encrypted stream.
 
     Raises:
         BackupDamaged: it is no backup, or not whole.
@@ -207,7 +211,7 @@ def read_header(file: IO[bytes]) -> Header:
 
 
 def check_origin(header: Header, key: bytes) -> None:
-    """Whether a device of the author made this backup. Raises BackupDamaged."""
+    """Verify that a device of the author signed this backup. Raises BackupDamaged."""
     try:
         value = decode(header.encoded, most_bytes=_MAX_HEADER_BYTES)
         fields = Fields(value)

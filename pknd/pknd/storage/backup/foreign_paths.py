@@ -1,4 +1,4 @@
-"""Paths in a backup that was made on Windows and is restored elsewhere, or the reverse."""
+"""Conversion of the paths in a backup that was made on Windows and is restored elsewhere, or the reverse."""
 
 from __future__ import annotations
 
@@ -20,13 +20,14 @@ _PATH_COLUMNS = (
     ("own_file", "path", "1"),
     ("setting", "value", "key GLOB 'left-item:*'"),
 )
-"""Table, column and rows."""
+"""The stored paths, as table, column, and the SQL condition that selects the rows."""
 
 
 def convert_foreign_paths(home: Home) -> tuple[str, ...]:
-    """Spell the paths of files in this system's way, so that imports know them as moved.
+    """Convert stored file paths to this system's form, so that imports recognise the files as moved.
 
-    Followed folders and the folder for backups cannot exist here. They are dropped, and returned.
+    Followed folders and a backup folder of the other system cannot exist here. They are dropped, and their
+    paths are returned.
     """
     with closing(sqlite3.connect(home.database)) as db, db:
         db.execute("PRAGMA secure_delete = ON")

@@ -21,13 +21,13 @@ from pknd.storage.store.settings import NIGHTLY_BACKUP
 BACKUP_HOUR = 3
 """Local time at which a night's backup is due."""
 CHECK_INTERVAL_SECONDS = 300.0
-"""Between two looks at the clock, which can be set, or stand still while the machine sleeps."""
+"""Time between checks of the clock, which may be changed, or stand still while the machine sleeps."""
 RETRY_SECONDS = 900.0
-"""After a failure. A drive may be connected again."""
+"""Delay before a failed backup is tried again. Its drive may be connected by then."""
 
 
 class NightlyBackups:
-    """Backups that the daemon makes by itself. Missed ones are made up for by one."""
+    """Scheduler of the daemon's nightly backups. One backup makes up for all missed nights."""
 
     def __init__(self, env: Environment, config: ConfigFile) -> None:
         self._env = env
@@ -44,7 +44,10 @@ class NightlyBackups:
         return NightlyBackup(folder, last_backup_time, self._problem.line() if self._problem else None)
 
     async def alerts(self) -> list[Alert]:
-        """Tell of a last backup that lacks files, also one made by hand, and of failed or locked ones."""
+        """Return alerts for an incomplete last backup (also a manual one), a failure, or unseen words.
+
+        Unseen recovery words matter if nothing else opens the backups.
+        """
         alerts = await asyncio.to_thread(incomplete_backup_alerts, self._env.home)
         if (error := self._problem) is not None:
             alerts.append(Alert("backup", f"the nightly backup failed: {error}", error.hint or "see the log"))

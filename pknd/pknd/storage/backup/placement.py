@@ -1,7 +1,7 @@
 """Replacement of a home by a restored one. A crash at any moment loses neither.
 
-The whole new home lies in one folder before anything is moved. The name of that folder says how far the
-change is, and the next start or restore carries out the rest.
+The complete new home is in one folder before anything is moved. That folder's name records the progress, and
+the next start or restore does the remaining steps.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from pkn_system import system
 from pknd.storage.store.engine.replacement import REPAIRED_DATABASE_NAME
 
 UNPACKING_FOLDER = "restoring"
-"""Not whole yet."""
+"""The folder that a backup is unpacked into. Its contents may be incomplete."""
 SCRATCH_PREFIX = "restoring-"
-"""Of the folders in which a running daemon prepares a restore. They may hold keys."""
+"""Prefix of the folders in which a running daemon prepares a restore. They may hold keys."""
 _STAGED_PREFIX = "restored-"
-"""With the time that the folder of the earlier content gets in its name."""
+"""Prefix of a completely unpacked home. The timestamp after it also names the old home's folder."""
 _INSTALLING_FOLDER = "restored"
-"""What was there before is set aside."""
+"""The new home's folder once the old home's files have been moved aside."""
 _OLD_HOME_PREFIX = "before-restore-"
 _HOME_ENTRY_NAMES = (
     "pkn.db",
@@ -36,15 +36,18 @@ _HOME_ENTRY_NAMES = (
 
 
 def install_restored_home(home: Path, *, now: int) -> Path | None:
-    """Replace what is in a home by what is unpacked in it and on disk; where the earlier content is now, None
-    if there was nothing. `now` in ms since 1970. The caller holds the home's lock."""
+    """Replace a home's contents with the backup that was unpacked inside it and synced to disk.
+
+    Return the folder with the earlier contents, or None if there were none. `now` is in ms since 1970. The
+    caller holds the home's lock.
+    """
     old_home = stage_restored_home(home, home / UNPACKING_FOLDER, now=now)
     finish_restore(home)
     return old_home if old_home.exists() else None
 
 
 def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
-    """Have `finish_restore` put a whole home in place. Return the folder for the earlier content."""
+    """Mark an unpacked home for `finish_restore` to install. Return the folder that will get the old home."""
     timestamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
     while (home / f"{_OLD_HOME_PREFIX}{timestamp}").exists():
         timestamp += "+"
@@ -59,7 +62,7 @@ def has_staged_home(home: Path) -> bool:
 
 
 def finish_restore(home: Path) -> None:
-    """Carry out what a restore had begun, or delete what it had not unpacked whole."""
+    """Install a staged home, also after an interruption, and delete incompletely unpacked ones."""
     if (home / UNPACKING_FOLDER).exists():
         shutil.rmtree(home / UNPACKING_FOLDER)
     for scratch in home.glob(f"{SCRATCH_PREFIX}*"):

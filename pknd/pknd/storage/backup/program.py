@@ -1,4 +1,4 @@
-"""The program of `pkn backup` as a child of the daemon. A drive that hangs then holds up nothing else."""
+"""The backup program, run as a child process of the daemon so that a hanging drive blocks nothing else."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pknd.base.programs import output_of
 
 
 async def run_backup(action: str, home: Path, file: Path | str) -> dict[str, Any]:
-    """Run one act, and return its result. Raises DomainError."""
+    """Run one action of the backup program in a child process, and return its result. Raises DomainError."""
     program = (sys.executable, "-P", "-m", "pknd.storage.backup")
     output = await output_of(*program, action, "--home", str(home), "--file", str(file))
     last_event: dict[str, dict[str, Any]] = json.loads(output.splitlines()[-1]) if output else {}

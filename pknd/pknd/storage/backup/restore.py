@@ -45,10 +45,12 @@ from pknd.storage.store.sources.source_files import copy_retraction_marks
 
 _PLACE_IN_FILE = 1
 _MAX_PASSPHRASE_WORDS = RECOVERY_WORD_COUNT // 2
-"""More are looked at as recovery words first, so that a wrong one is named."""
+"""A secret with more words is tried as recovery words first, so that an error can name the wrong word."""
 
 
 class SecretNeeded(DomainError):
+    """The backup opens only with the recovery words or a passphrase, and neither was given."""
+
     def __init__(self, *, passphrase: bool) -> None:
         what = "your 24 recovery words, or its passphrase" if passphrase else "your 24 recovery words"
         super().__init__("secret-needed", f"this backup opens with {what}", "give them on standard input")
@@ -56,28 +58,31 @@ class SecretNeeded(DomainError):
 
 @value_class
 class RestoreReport:
-    """`made` is when the backup was made, in ms since 1970; `aside` where the home's earlier content is."""
+    """Summary of a restored backup.
+
+    `made` is the backup's time in ms since 1970. `aside` is the folder with the home's earlier contents.
+    """
 
     made: int
     items: int
     aside: str | None
     trusted: tuple[str, ...]
-    """Names of the people whom the user trusted then."""
+    """Names of the people whom the user trusted when the backup was made."""
     newer: str | None
-    """A later backup beside this one, which lacks some files."""
+    """Path of a later but incomplete backup in the same folder."""
     dropped: tuple[str, ...]
-    """Folders of another system that were followed, or got backups."""
+    """Followed folders and the backup folder that were dropped, as their paths are another system's."""
 
 
 def has_home_data(home: Home) -> bool:
-    """Whether a home has something to lose."""
+    """Tell whether a home has a database or keys that a restore would replace."""
     return home.database.exists() or home.keys.exists()
 
 
 def restore(
     home: Home, source: Path, *, secret: str, replace: bool, now: int, progress: Progress
 ) -> RestoreReport:
-    """Put a backup into a home that nobody serves (the caller holds its lock).
+    """Restore a backup into a home whose daemon is not running. The caller holds the home's lock.
 
     Raises:
         DomainError: the secret is missing or wrong, the backup damaged, or the home used and not `replace`.
@@ -140,6 +145,7 @@ def unpack_backup(
 
 
 def _unlock_stream_key(home: Home, header: Header, secret: str) -> bytes:
+    """Decrypt the backup's key with the home's author key, or else with recovery words or a passphrase."""
     seed = read_author_seed(home.keys)
     if seed is not None and (key := header.decrypt_stream_key(Ed25519Key.from_seed(seed))) is not None:
         return key
@@ -173,7 +179,7 @@ def _wrong_person_error() -> DomainError:
 
 
 def _unpack(stream: DecryptingReader, folder: Path, progress: Callable[[], None]) -> None:
-    """Write the files of a backup, those alone that belong into a home."""
+    """Extract a backup's files into a folder. Refuse any file that does not belong in a home."""
     with tarfile.open(fileobj=stream, mode="r|", bufsize=64 * 1024) as archive:
         for tar_info in archive:
             content = archive.extractfile(tar_info) if tar_info.isreg() else None
@@ -209,7 +215,10 @@ def _check_schema_version(folder: Path) -> None:
 
 
 def _adopt_changed_originals(folder: Path, header: Header) -> int:
-    """Keep the contents of files that do not lie in their places any more; how many own items there are."""
+    """Store the blocks of the user's files that have changed or gone. Return the number of own items.
+
+    Blocks of unchanged files are deleted, since those files are read in place.
+    """
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         db.execute("PRAGMA temp_store = MEMORY")
         db.execute("BEGIN IMMEDIATE")
@@ -239,7 +248,7 @@ def _adopt_changed_originals(folder: Path, header: Header) -> int:
 
 
 def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
-    """Mark the database as an earlier state, and name the people who are trusted in it."""
+    """Record the rollback, which pauses automatic sharing. Return the names of the trusted people."""
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         save_rollback(db, Rollback(RESTORE, header.time, now))
         people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
@@ -247,7 +256,7 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
 
 
 def _carry_over_retractions(home: Home, folder: Path, header: Header) -> None:
-    """Take over which files the replaced home has retracted or kept back, or they would look new."""
+    """Copy the old home's lists of retracted and kept-back files, or those files would look new."""
     # The old database may be missing, damaged or newer. The review warns of such files in any case.
     with (
         contextlib.suppress(sqlite3.DatabaseError),

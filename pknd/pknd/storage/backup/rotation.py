@@ -1,4 +1,4 @@
-"""Dated backups of one home in a folder: a new one is added, and old ones go."""
+"""Rotation of one home's dated backups in a folder: a new backup is added, and the oldest are deleted."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
 
 KEPT_NIGHTLY_BACKUPS = 7
-"""Backups of one home in the folder: a week."""
+"""Number of one home's backups that the folder keeps, which covers a week."""
 
 
 def add_backup(
     home: Home, folder: Path, *, now: int, random_bytes: Callable[[int], bytes], progress: Progress
 ) -> BackupReport:
-    """Add a backup to a folder, and delete the oldest ones once the new one was read back whole.
+    """Add a backup to a folder, and delete the oldest backups once the new one is verified.
 
-    The folder is never made: it may be on a drive that is not connected.
+    The folder is never created, since it may be on a drive that is not connected.
 
     Raises:
         DomainError, sqlite3.Error: as `make_backup`, or the disk refused. Earlier backups are still there.
@@ -53,7 +53,7 @@ def add_backup(
     except OSError as error:
         problem = (error.strerror or str(error)).lower()
         raise DomainError("system", problem, "check the free space and the permissions there") from error
-    # An incomplete backup displaces only its like.
+    # An incomplete backup displaces only other incomplete backups.
     backups = sorted(folder.glob(f"{prefix}*{INCOMPLETE_SUFFIX if report.lacking else ''}.backup"))
     with closing(open_reader(home.database)) as db:
         author, rollback = read_author_id(home.keys), last_rollback(db)

@@ -1,7 +1,7 @@
 """Settings of a stopped home: `python -m pknd.storage.config HOME list|get|set|unset [KEY [VALUE]]`.
 
-For `pkn config` alone: it prints one JSON document, which is what the control API would answer. While it
-changes something it holds the home's lock, so that no daemon starts with half of it.
+Only `pkn config` runs it. It prints one JSON document, the same that the control API would return. While it
+changes a setting it holds the home's lock, so that no daemon starts during the change.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from pknd.storage.store.errors import HomeInUse
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Carry out one act; the exit status is 0 with a reply, 1 with an error."""
+    """Run one action. Print its reply and return 0, or print an error and return 1."""
     folder, action, *operands = arguments
     try:
         reply = _run_action(home_folder(folder), action, operands)

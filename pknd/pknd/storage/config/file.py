@@ -1,4 +1,4 @@
-"""Settings while the daemon runs: read, changed and put back, with the file's comments kept."""
+"""Reading, changing and resetting of settings while the daemon runs. The file's comments are kept."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ OnChange = Callable[[Config], Awaitable[None]]
 
 
 class ConfigFile:
-    """The settings of a home: the command line's before the file's before the defaults.
+    """The settings of a home. The command line overrides the file, and the file overrides the defaults.
 
-    It is the control API's `ConfigService`. `on_change` hears of each change that is on disk, once the daemon
-    has set it.
+    It implements the control API's `ConfigService`. Once the daemon has set `on_change`, it is called after
+    each change is on disk.
     """
 
     def __init__(self, path: Path, command_line: Mapping[str, str]) -> None:
@@ -47,7 +47,7 @@ class ConfigFile:
         self.config = self._build_config()
         self.on_change: OnChange | None = None
         self.computed_default: Callable[[str], str | None] = lambda key: None
-        """What holds for a setting without a value, where somebody else knows it."""
+        """Callback that returns the effective value of an unset setting, if another service knows it."""
 
     async def settings(self) -> Settings:
         return Settings(tuple(self._describe_setting(key) for key in SETTINGS))
@@ -57,7 +57,7 @@ class ConfigFile:
         return self._describe_setting(key)
 
     async def set(self, key: str, value: str) -> Setting:
-        """Write one setting; it is on disk on return, and counts above the command line's from now on.
+        """Write one setting to disk. From now on it overrides the command line's value.
 
         Raises:
             DomainError: there is no such setting, it cannot have this value, or the file was spoilt.
@@ -73,12 +73,12 @@ class ConfigFile:
         return tuple(await asyncio.to_thread(locked_backup_alerts, home.folder, home.keys))
 
     async def unset(self, key: str) -> Setting:
-        """Put one setting back to its default, as `set`."""
+        """Reset one setting to its default. It takes effect as with `set`."""
         require_setting_rule(key)
         return await self._change(key, None)
 
     def personal_settings(self) -> dict[str, str | None]:
-        """Return the person's settings as the file has them; None for a default."""
+        """Return the file's values of the settings that all of a person's machines share; None if unset."""
         file_values = self._file_values
         return {
             key: format_value(parse_value(key, file_values[key])) if key in file_values else None
@@ -112,7 +112,7 @@ class ConfigFile:
 
 
 def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
-    """Change one key of the file in place, by a new file and a rename; what the file then gives."""
+    """Set one key of the file atomically, or remove it for None. Return the file's new settings."""
     import tomlkit
 
     read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
@@ -121,6 +121,6 @@ def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
         document.pop(key, None)
     else:
         document[key] = value if isinstance(value, bool | float) else format_value(value)
-    # Through a symbolic link to its target: people keep their settings in a folder of their own.
+    # Write to a symbolic link's target, since people keep their settings in a folder of their own.
     replace_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"), private=True)
     return read_config_file(path)

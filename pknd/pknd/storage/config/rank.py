@@ -1,4 +1,4 @@
-"""The settings of the final rank (SPEC, Search): the weights are the reader's own business."""
+"""Settings for the weights that rank search results (SPEC, Search). Each user chooses their own."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _number_rule(key: str, default: float, minimum: float, maximum: float, descr
 
 
 _MIN_FACTOR = 1e-6
-"""A factor of 0 would take out what it says to put last."""
+"""A factor of 0 would remove results instead of ranking them last."""
 _DEFAULTS = DEFAULT_WEIGHTS
 RANK_SETTINGS: dict[str, SettingRule] = {
     key: _number_rule(key, default, minimum, maximum, description)

@@ -1,4 +1,4 @@
-"""How one setting of `config.toml` is read, and what is said of it."""
+"""The parser, default and help texts of one setting in `config.toml`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,11 @@ from pkn_protocol.values import value_class
 
 @value_class
 class SettingRule:
-    """How one setting is read. `default` is text to be parsed, or words when `parse` never sees it."""
+    """The parser, default and help texts of one setting.
+
+    `default` is parsed like a user's value. With `has_computed_default` it is only a description, and the
+    unset value is None.
+    """
 
     parse: Callable[[str], Any]
     default: str
@@ -19,12 +23,12 @@ class SettingRule:
     example: str
     description: str
     needs_restart: bool = False
-    # What holds is worked out elsewhere (the profile's name, the volume's size).
+    # The effective default is decided elsewhere, as from the profile's name or the volume's size.
     has_computed_default: bool = False
 
 
 def number_parser(minimum: float, maximum: float) -> Callable[[str], float]:
-    """Make a parser of numbers between two others."""
+    """Return a parser that accepts numbers from `minimum` to `maximum`."""
 
     def parse(text: str) -> float:
         value = float(text)

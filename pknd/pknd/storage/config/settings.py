@@ -31,14 +31,14 @@ from pknd.formats.capture.fields.language import LANGUAGE_HINT, normalise_langua
 from pknd.storage.config.rank import RANK_SETTINGS
 from pknd.storage.config.rule import SettingRule, number_parser
 
-# A few settings; anything longer is not ours.
+# The file holds only a few settings, so a longer file is not pkn's.
 MAX_CONFIG_BYTES = 64 * 1024
 DEFAULT_PORT = 7867
 ANY_PORT = "any"
 # The longest name in the DNS (RFC 1035).
 _MAX_HOST_CHARS = 253
 _GIB = 2**30
-# Without `max_disk`: a tenth of the volume within these.
+# Without `max_disk`, the limit is a tenth of the volume, within these bounds.
 _AUTO_DISK_DIVISOR = 10
 _MIN_AUTO_DISK_BYTES = 2 * _GIB
 _MAX_AUTO_DISK_BYTES = 20 * _GIB
@@ -82,7 +82,7 @@ class ListenAddress:
 
 @value_class
 class Config:
-    """The settings in effect. `name` None: the profile keeps the name it has. `max_disk` in bytes."""
+    """The settings in effect. With `name` None the profile keeps its name. `max_disk` is in bytes."""
 
     name: str | None
     listen: ListenAddress
@@ -126,7 +126,7 @@ class Config:
 
     @property
     def rank_weights(self) -> Weights:
-        """Collect the weights of the final rank."""
+        """The weights for ranking search results, collected from the `rank_…` settings."""
         return Weights(
             distance={
                 0: 1.0,
@@ -144,7 +144,7 @@ class Config:
         )
 
     def disk_limit(self, home: Path) -> int:
-        """Return `max_disk`, or without one a tenth of the home's volume within 2 and 20 GiB; bytes."""
+        """Return `max_disk` in bytes. If unset, it is a tenth of the home's volume, from 2 to 20 GiB."""
         if self.max_disk is not None:
             return self.max_disk
         return min(
@@ -240,7 +240,7 @@ def _parse_proxy(text: str) -> str:
 
 
 def _parse_origin(text: str) -> str:
-    """Write an address as browsers do in `Origin`."""
+    """Parse an HTTPS address into the form that browsers send in the `Origin` header."""
     parts = urlsplit((text if "://" in text else f"https://{text}").strip().lower())
     host = (parts.hostname or "").encode("idna").decode("ascii")
     has_extra_parts = parts.path.strip("/") or parts.query or parts.fragment or "@" in parts.netloc
@@ -543,7 +543,7 @@ PERSONAL_SETTINGS = (
 
 
 def require_setting_rule(key: str) -> SettingRule:
-    """Find the rule of a setting.
+    """Return the rule of a setting.
 
     Raises:
         DomainError: there is no such setting; the hint names the nearest.
@@ -589,7 +589,7 @@ def format_value(value: object) -> str:
 
 
 def build_config(texts: Mapping[str, str]) -> Config:
-    """Build the settings in effect from the texts that were given.
+    """Build the effective settings from the values given as text, with defaults for the rest.
 
     Raises:
         DomainError: as for `parse_value`.

@@ -1,4 +1,4 @@
-"""The author key for the acts that need it: admitting and removing devices."""
+"""Access to the author's secret key, which is needed to admit and remove devices."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.storage.keys.words import seed_from_words
 
 
 def load_author_key(folder: Path, author: AuthorId, words: str | None) -> Ed25519Key:
-    """Make the key of the recovery words, or without them read it from the disk.
+    """Derive the author's key from the recovery words, or read it from disk if none are given.
 
     Raises:
         DomainError: the words are needed, wrong, or another person's.

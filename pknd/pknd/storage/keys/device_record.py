@@ -1,4 +1,4 @@
-"""The record that joins this device to its author, kept beside the keys: it outlives the database."""
+"""The record that binds this device to its author. It is saved beside the keys, to outlive the database."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ _FILE_NAME = "device.record"
 
 
 def save_device_record(folder: Path, block: bytes) -> None:
-    """Write the record beside the keys, unless it is there."""
+    """Write the device record beside the keys, unless the same record is already there."""
     path = folder / _FILE_NAME
     if not path.exists() or path.read_bytes() != block:
         write_private(path, block)
 
 
 def read_device_record(folder: Path, author: AuthorId, device: DeviceId) -> Record | None:
-    """Read the record; None where there is none, or it is damaged or another device's."""
+    """Read the saved device record. Return None if it is missing, damaged or another device's."""
     try:
         record = decode_record((folder / _FILE_NAME).read_bytes())
         verify_record(record)

@@ -13,14 +13,14 @@ from pknd.storage.keys.secrets import KeysUnusable, write_private
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """For S3 these are the access key's id and its secret."""
+    """The user name and password for a mailbox's server. For S3 they are the access key's id and secret."""
 
     user: str
     password: str = field(repr=False)
 
 
 def save_login(folder: Path, address: str, login: Login | None) -> None:
-    """Write the login for an address; None forgets it."""
+    """Save the login for a mailbox's address, or delete it if `login` is None."""
     if login is None:
         system.delete(_login_path(folder, address))
     else:

@@ -32,7 +32,7 @@ KEY_FILES = (
     _DEVICE_RECORD_FILE,
     _PASSPHRASE_FILE,
 )
-"""All that a backup takes along."""
+"""The key files that a backup includes."""
 
 
 class KeysUnusable(DomainError):
@@ -44,7 +44,7 @@ class KeysUnusable(DomainError):
 
 @value_class
 class Keys:
-    """`author_key` is None once the author's secret was removed from this machine."""
+    """The author's id and this machine's keys. `author_key` is None once its secret was removed from here."""
 
     author: AuthorId
     device_key: Ed25519Key
@@ -58,8 +58,10 @@ class Keys:
 def open_keys(
     folder: Path, *, random_bytes: Callable[[int], bytes], in_use: bool = False
 ) -> tuple[Keys, bool]:
-    """The keys in `folder`, made there if there are none; and whether they were made now. `in_use`: the home
-    holds records already, so that none are made: its owner would become a stranger to all of them.
+    """Load the keys in `folder`, or create them if there are none. Also return whether they are new.
+
+    `in_use` means that the home already has records. No keys are created then, since their owner would be a
+    stranger to all those records.
 
     Raises:
         KeysUnusable: a file is unreadable, damaged, readable by others, or one of the pair is missing; or all
@@ -79,7 +81,7 @@ def open_keys(
             ),
         )
     if not existing_names:
-        # The device key first: a crash between the two leaves a state that is told from a lost author key.
+        # Write the device key first, so that a crash between the two cannot look like a lost author key.
         _write_key(device, random_bytes(SEED_BYTES))
         _write_key(secret, random_bytes(SEED_BYTES))
         author_key = Ed25519Key.from_seed(_read_key(secret))
@@ -111,10 +113,10 @@ def recover_keys(
     owner: bytes | None = None,
     new_key: bool = False,
 ) -> None:
-    """Put the author's secret of 24 words into a home, beside a device key that is made if there is none.
+    """Write the author's secret from the 24 recovery words into a home. Create a device key if it has none.
 
-    `in_use`: the home has a database, and `owner` is the person whose it is, where that is known. Such a home
-    is refused unless its keys are missing, or its device is to get a `new_key`. The secret is on the disk
+    `in_use` means that the home has a database, and `owner` is that database's owner, if known. Such a home
+    is refused unless its keys are missing, or its device is to get a `new_key`. The secret stays on disk
     until `end_recovery`.
 
     Raises:
@@ -139,7 +141,7 @@ def recover_keys(
             Notice("or name another home with --home", NextStep(Step.START)),
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    # The secret last: a home without it says what is missing, and the words can be given again.
+    # Write the secret last. A home without it reports what is missing, and the words can be given again.
     _write_key(folder / _AUTHOR_PUBLIC_FILE, public)
     (folder / _RECOVERY_MARKER_FILE).touch(mode=0o600)
     if new_key or not (folder / _DEVICE_SECRET_FILE).exists():
@@ -148,12 +150,12 @@ def recover_keys(
 
 
 def read_joining_seed(folder: Path) -> bytes | None:
-    """Read the device seed of a join that got no answer."""
+    """Read the device seed that an unanswered request to join has left, if any."""
     return _read_key(folder / _JOINING_SEED_FILE) if (folder / _JOINING_SEED_FILE).exists() else None
 
 
 def save_joining_seed(folder: Path, seed: bytes | None) -> None:
-    """Keep the seed of a device that asks to be admitted; None forgets it."""
+    """Save the seed of a device that asks to be admitted, or delete it if `seed` is None."""
     if seed is None:
         (folder / _JOINING_SEED_FILE).unlink(missing_ok=True)
         return
@@ -162,7 +164,7 @@ def save_joining_seed(folder: Path, seed: bytes | None) -> None:
 
 
 def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None:
-    """Make the kept seed this machine's key. It comes last, so that an interrupted join can be repeated."""
+    """Make the saved seed this device's key. That step is last, so an interrupted join can be repeated."""
     _write_key(folder / _AUTHOR_PUBLIC_FILE, author)
     write_private(folder / _DEVICE_RECORD_FILE, device_record)
     system.rename(folder / _JOINING_SEED_FILE, folder / _DEVICE_SECRET_FILE)
@@ -170,12 +172,15 @@ def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None
 
 
 def is_recovering(folder: Path) -> bool:
-    """Whether the author's secret came from the words, and the person's own state has not come back yet."""
+    """Tell whether the secret came from recovery words, and the user's own state is not yet restored."""
     return (folder / _RECOVERY_MARKER_FILE).exists()
 
 
 def end_recovery(folder: Path) -> None:
-    """The own state is back: the author's secret leaves the disk again, since its words are on paper."""
+    """End a recovery once the user's own state is restored.
+
+    The author's secret is deleted from the disk again, since its words are on paper.
+    """
     if (folder / _AUTHOR_SECRET_FILE).exists():
         remove_author_secret(folder)
     (folder / _RECOVERY_MARKER_FILE).unlink(missing_ok=True)
@@ -183,7 +188,7 @@ def end_recovery(folder: Path) -> None:
 
 
 def read_author_id(folder: Path) -> AuthorId | None:
-    """The person whose keys lie in a folder."""
+    """Return the id of the person whose keys are in a folder, or None."""
     if (folder / _AUTHOR_PUBLIC_FILE).exists():
         return AuthorId(_read_key(folder / _AUTHOR_PUBLIC_FILE))
     seed = read_author_seed(folder)
@@ -191,7 +196,7 @@ def read_author_id(folder: Path) -> AuthorId | None:
 
 
 def remove_author_secret(folder: Path) -> None:
-    """Take the author's secret off this machine: overwritten, unlinked, and the folder synced."""
+    """Remove the author's secret from this machine: overwrite its file, delete it, and sync the folder."""
     path = folder / _AUTHOR_SECRET_FILE
     with path.open("r+b") as file:
         file.write(b"0" * path.stat().st_size)
@@ -202,7 +207,7 @@ def remove_author_secret(folder: Path) -> None:
 
 
 def read_author_seed(folder: Path) -> bytes | None:
-    """The author's seed while it lies on this machine, else None."""
+    """Read the author's secret seed, or return None if it is not on this machine."""
     path = folder / _AUTHOR_SECRET_FILE
     return _read_key(path) if path.exists() else None
 
@@ -217,7 +222,7 @@ def has_backup_passphrase(folder: Path) -> bool:
 
 
 def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:
-    """Salt and public key of the passphrase that opens backups too; the passphrase itself is nowhere."""
+    """Read the salt and public key of the backup passphrase, if any. The passphrase is never stored."""
     try:
         salt, public = (folder / _PASSPHRASE_FILE).read_text("ascii").split()
         return bytes.fromhex(salt), bytes.fromhex(public)

@@ -19,8 +19,8 @@ from pknd.base.errors import DomainError
 from pknd.storage.keys.secrets import has_backup_passphrase, read_author_seed
 
 _WORDS_SHOWN_FILE = "words-shown"
-"""Note in the home that the user has seen the recovery words, without which a backup is useless."""
-# 6 words are 66 bits: nobody grinds a key that shows the same ones.
+"""Marker file in the home: the user has seen the recovery words, without which a backup is useless."""
+# 6 words are 66 bits, too many to find another key with the same words by brute force.
 FINGERPRINT_WORD_COUNT = 6
 RECOVERY_WORD_COUNT = 24
 _BITS_PER_WORD = 11
@@ -30,7 +30,7 @@ _PERSONALISATION = b"pkn fingerprint1"
 
 
 class WrongWords(DomainError):
-    """These are not 24 recovery words; the message says which word is wrong, or what else."""
+    """The input is not 24 valid recovery words. The message names the wrong word or other problem."""
 
     def __init__(self, message: str, hint: str) -> None:
         super().__init__("wrong-words", message, hint)
@@ -42,12 +42,12 @@ def _mnemonic() -> Mnemonic:
 
 
 def recovery_words(seed: bytes) -> str:
-    """The 24 words of a 32-byte seed (BIP 39 with its checksum; the entropy is the seed itself)."""
+    """Encode a 32-byte seed as 24 words (BIP 39 with its checksum; the entropy is the seed itself)."""
     return str(_mnemonic().to_mnemonic(seed))
 
 
 def seed_from_words(words: str) -> bytes:
-    """The seed of 24 recovery words, also as `recovery_words` prints them, with their numbers.
+    """Decode 24 recovery words to their seed. Numbers between the words, as on a printed list, are ignored.
 
     Raises:
         WrongWords: a word is missing or not of the list, or the checksum is wrong.
@@ -100,7 +100,7 @@ def _word_at(index: int) -> str:
 
 
 def fingerprint(author: AuthorId) -> str:
-    """Six words that two people compare to know that they mean the same key (SPEC, Identity).
+    """Return six words that two people compare to confirm that they mean the same key (SPEC, Identity).
 
     The words are the first 66 bits of BLAKE2b-256 of the key with the personalisation
     `pkn fingerprint1`, 11 bits a word, most significant first.
@@ -119,19 +119,22 @@ def mark_words_shown(home: Path) -> None:
 
 
 def mark_words_shown_if_typed(home: Path, secret: str, author: AuthorId | None) -> None:
-    """Words that were typed are on paper. A passphrase or an invitation does not show that."""
+    """Mark the recovery words as shown if `secret` is the author's words, since the user then has them.
+
+    A passphrase or an invitation does not prove that.
+    """
     with suppress(DomainError):
         if Ed25519Key.from_seed(seed_from_words(secret)).public == author:
             mark_words_shown(home)
 
 
 def are_words_unseen(home: Path, keys: Path) -> bool:
-    """Tell whether this disk may have the only copy of the words."""
+    """Tell whether the recovery words were never shown, so that this disk may have their only copy."""
     return not (home / _WORDS_SHOWN_FILE).exists() and read_author_seed(keys) is not None
 
 
 def locked_backup_alerts(home: Path, keys: Path) -> list[Alert]:
-    """Warn if nothing outside this disk may open a backup."""
+    """Return an alert if backups have no passphrase, and the user has never seen the recovery words."""
     if has_backup_passphrase(keys) or not are_words_unseen(home, keys):
         return []
     text = "only your recovery words open your backups, and they were not shown on this computer"

@@ -1,4 +1,4 @@
-"""Announcement of changes by topic. Each loop names its topics, so no writer has to know who waits."""
+"""Notification of changes by topic. Loops subscribe to topics, so no writer has to know who waits."""
 
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ from pknd.storage.store.settings import (
 
 
 class Topic(IntEnum):
+    """A kind of change that background loops can wait for."""
+
     COMMITS = auto()
     """Any commit."""
     ITEMS = auto()
@@ -35,11 +37,11 @@ class Topic(IntEnum):
     CIRCLE_RECORDS = auto()
     """A new record of any kind in a named circle."""
     STATES = auto()
-    """The state of any item, such as its title or folder."""
+    """The state of any item has changed, such as its title or folder."""
     REMOVALS = auto()
     """A record was deleted."""
     ERASURES = auto()
-    """Words were deleted. All caches of words are emptied before anybody learns of it."""
+    """Text was deleted. All caches of users' words are emptied before any waiter is woken."""
     MISSING_CONTENTS = auto()
     FLOORS = auto()
     ARRIVALS = auto()
@@ -55,27 +57,24 @@ class Topic(IntEnum):
     RECEIPTS = auto()
     FEEDS = auto()
     KEPT = auto()
-    """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
+    """The user's erased words wait to be saved, or a new private item may duplicate a saved copy."""
     NOTICES = auto()
     """Another machine has moved an item that this one has edited."""
     DRAFTS = auto()
     """A draft has begun or ended, or has lost words by an erasure."""
     CONVERSATIONS = auto()
-    """A record came or went that may belong to a question's conversation.
-
-    `ChangeNotifier.conversation_items` has its item.
-    """
+    """A record of a question's conversation may be new or deleted. `conversation_items` has its item."""
     OWN_STATE = auto()
-    """Trust, keys, names or addresses, which the user's devices share."""
+    """A change of trust, keys, names or addresses, which the user's devices share."""
 
-    # No table holds the following. The service that holds each one calls `notify`.
+    # No table backs the following topics. The service that owns each one calls `notify`.
     PEOPLE = auto()
     """The view of people and circles was read again."""
     SETTINGS = auto()
     CONNECTIONS = auto()
     """A peer has connected."""
     CLOCKS = auto()
-    """A connected peer has shown its clock."""
+    """A connected peer has reported the time on its clock."""
     WRITING = auto()
     """A person has opened or closed the editor of a circle's page."""
     EMBEDDED = auto()
@@ -87,7 +86,7 @@ class Topic(IntEnum):
 
 
 _RECORD_EFFECT_EVENTS = ("INSERT ON record", "UPDATE OF understood ON record")
-"""A withheld record takes effect later than it is stored."""
+"""The trigger events at which a record takes effect. A withheld record does so after it is stored."""
 _IS_ITEM_SQL = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
 _IS_NEAR_AUTHOR_SQL = "new.author IN (SELECT author FROM near)"
 _TRIGGERS: dict[Topic, tuple[str, ...]] = {
@@ -155,14 +154,14 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR_AUTHOR_SQL}",
     ),
 }
-"""The writes that change each topic. Their marks are part of the transaction, so a rollback undoes them."""
+"""The SQL trigger events of each topic. They set flags within the transaction, so a rollback undoes them."""
 _MISSING_CONTENT_EVENTS = (
     "INSERT ON payload WHEN NOT new.complete",
     "UPDATE OF complete ON payload WHEN NOT new.complete",
     "UPDATE OF head, shown ON record WHEN new.head AND new.shown AND NOT (old.head AND old.shown)"
     " AND (SELECT NOT complete FROM payload WHERE record = new.rowid)",
 )
-"""The writes after which a row's content may have to be fetched. A payload has its record's row."""
+"""The trigger events after which a record's content may need fetching. A payload has its record's rowid."""
 _IN_CONVERSATION_SQL = (
     "{0}.item NOT NULL AND ({0}.kind IN ('question', 'comment', 'retraction', 'drop', 'place')"
     " OR ({0}.kind IN ('note', 'file') AND {0}.audience IS NOT 'private'"
@@ -173,15 +172,18 @@ _CONVERSATION_EVENTS = {
     f"DELETE ON record WHEN {_IN_CONVERSATION_SQL.format('old')}": "old.item",
     "INSERT ON moved": "new.old",
 }
-"""The writes that may change a conversation, each with the id that it concerns."""
+"""The trigger events that may change a conversation, each with the SQL for the affected item's id."""
 MAX_CONVERSATION_ITEMS = 4096
-"""A reader who finds this many ids has missed some."""
+"""Length limit of the queue of changed items. A reader that finds it full has missed some."""
 RECLEAR_CACHES_SECONDS = 60.0
-"""Work that read words just before their erasure may cache them just after it."""
+"""Delay until caches are emptied again, since work may read words before an erasure and cache them after."""
 
 
 class ChangeNotifier:
-    """The topics of one store. `collect` runs in the writer's thread, and all else in the event loop."""
+    """Notifier that wakes the subscribers of each topic when a store changes.
+
+    `collect` runs in the writer's thread, and all else in the event loop.
+    """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -190,7 +192,7 @@ class ChangeNotifier:
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
         self._cache_clear_timer: asyncio.TimerHandle | None = None
         self.missing_content_rows: deque[int] = deque()
-        """The rows behind `Topic.MISSING_CONTENTS`, until the fetcher takes them."""
+        """Queue of the record rows that caused `Topic.MISSING_CONTENTS`. The fetcher empties it."""
         connection.execute("CREATE TEMP TABLE missed (record INTEGER)")
         for number, write in enumerate(_MISSING_CONTENT_EVENTS):
             connection.execute(
@@ -198,7 +200,7 @@ class ChangeNotifier:
                 " BEGIN INSERT INTO missed VALUES (new.rowid); END"
             )
         self.conversation_items: deque[bytes] = deque(maxlen=MAX_CONVERSATION_ITEMS)
-        """The ids behind `Topic.CONVERSATIONS`, until the relay takes them."""
+        """Queue of the item ids that caused `Topic.CONVERSATIONS`. The relay empties it."""
         connection.execute("CREATE TEMP TABLE touched (item BLOB)")
         for number, (write, item) in enumerate(_CONVERSATION_EVENTS.items()):
             connection.execute(
@@ -215,7 +217,7 @@ class ChangeNotifier:
                 )
 
     def wakeup(self, *topics: Topic) -> Wakeup:
-        """Make a wake-up that each change of these topics sets, for as long as the caller keeps it."""
+        """Return a `Wakeup` that each change of the topics sets, for as long as the caller references it."""
         wakeup = Wakeup()
         for topic in topics:
             self._wakeups[topic].add(wakeup)
@@ -226,6 +228,7 @@ class ChangeNotifier:
         return sum(self._counts[topic] for topic in topics)
 
     def notify(self, topic: Topic) -> None:
+        """Wake the subscribers of a topic. An erasure first empties all caches of users' words."""
         if topic is Topic.ERASURES:
             clear_text_caches()
             self.cancel_timer()
@@ -247,7 +250,11 @@ class ChangeNotifier:
         seconds: float,
         gather: float = 0,
     ) -> bool:
-        """Test a condition now and after each change of the topics. Return whether it held in time."""
+        """Wait up to `seconds` for a condition, testing it now and after each change of the topics.
+
+        Return whether it became true in time. `gather` is a delay after each change, so that a burst causes
+        one test.
+        """
         wakeup, loop = self.wakeup(*topics), asyncio.get_running_loop()
         deadline = loop.time() + seconds
         while not (answer if isinstance(answer := condition(), bool) else await answer):
@@ -257,7 +264,7 @@ class ChangeNotifier:
         return True
 
     def collect(self, *, is_commit: bool) -> None:
-        """Take the marks of the writes that have just ended."""
+        """Read and reset the flags that the triggers set during the writes that have just ended."""
         self.missing_content_rows.extend(
             [row for (row,) in self._connection.execute("DELETE FROM missed RETURNING record")]
         )
@@ -269,6 +276,6 @@ class ChangeNotifier:
         self._unannounced.extend(topics + [Topic.COMMITS] * is_commit)
 
     def announce(self) -> None:
-        """Tell of the collected changes. This precedes the return of the writes that made them."""
+        """Notify of the collected changes. This happens before the writes that caused them return."""
         while self._unannounced:
             self.notify(self._unannounced.popleft())

@@ -1,4 +1,4 @@
-"""Shared drafts on disk (SPEC, Live). Their entries are the messages that would bring them to a peer."""
+"""Storage of shared drafts (SPEC, Live). A draft is stored as the messages that would send it to a peer."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ _ID_BYTES = 36
 
 
 class DraftStatus(IntEnum):
+    """Whether a draft of a page is still local, is shared with others, or was superseded."""
+
     ALONE = 0
-    """No other person has it."""
+    """No other person has the draft."""
     SHARED = 1
     EARLIER = 2
     """Another draft has taken its place. It stays on this machine."""
@@ -29,6 +31,8 @@ class DraftStatus(IntEnum):
 
 @value_class
 class DraftRow:
+    """The stored metadata of a shared draft. Its clocks count the batches of edits from each editor tab."""
+
     number: int
     item: Cid
     versions: tuple[Cid, ...]
@@ -36,11 +40,11 @@ class DraftRow:
     time: int
     clock: Clock
     published_clock: Clock
-    """The batches that a version has had, even one that is erased by now, or that the user has discarded."""
+    """The batches that are in a version (even one erased since), or that the user has discarded."""
     own_clock: Clock
-    """The user's batches."""
+    """The batches that the user wrote."""
     survived_drops: int | None = None
-    """For a tree of release 0.4, the number of its page's drops that it has outlasted."""
+    """For a draft from release 0.4, the number of its page's drops (tombstones) that it has survived."""
 
 
 def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow]:
@@ -72,6 +76,7 @@ def _split_ids(data: bytes) -> tuple[Cid, ...]:
 
 
 def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
+    """Rebuild a draft's tree of editing steps from its stored messages. Return None if its start is lost."""
     messages = []
     for (entry,) in db.execute("SELECT entry FROM live_entry WHERE draft = ? ORDER BY position", (number,)):
         # A repair copies entries unchecked.
@@ -87,7 +92,7 @@ def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
 
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
-    """Add entries to a draft, and return its number. The number 0 makes a new draft."""
+    """Save a draft's row, append encoded messages, and return its number. Number 0 creates a new draft."""
     number, values = row.number, (row.status, row.time, write_clock(row.clock), write_clock(row.own_clock))
     if not number:
         [number] = db.execute(

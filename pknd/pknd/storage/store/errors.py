@@ -1,4 +1,4 @@
-"""Errors of the store, each with the next step, and their causes in SQLite and the system."""
+"""The store's errors, each with a next step for the user, and their mapping from SQLite and system errors."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ class DiskFull(DomainError):
 
 
 class ReadBackFailed(DomainError):
-    """A content cannot be read back, however often it is stored."""
+    """Received content cannot be read back from the disk, however often it is stored."""
 
     def __init__(self, path: Path) -> None:
         super().__init__(

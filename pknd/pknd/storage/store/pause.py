@@ -1,7 +1,7 @@
 """The pause of automatic sharing after a rollback of the database.
 
-An earlier state may have folders, invitations and trust that the user has since given up. The mark is in the
-database itself, so a crash cannot separate the two.
+An earlier state may have folders, invitations and trust that the user has since given up. The rollback is
+recorded in the database itself, so a crash cannot separate the record from that state.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ RESTORE, REPAIR, RECOVERY, COPY = "restore", "repair", "recovery", "copy"
 class Rollback:
     """The last return to an earlier state. Changes between `as_of` and `time` (ms since 1970) may be lost.
 
-    `time` is 0 until the daemon has started. `allowed` is what the user has asked for during the pause.
+    `time` is 0 until the daemon has started. `reviewed` ends the pause. `allowed` names the actions that the
+    user has asked for during the pause.
     """
 
     cause: str
@@ -42,7 +43,10 @@ def save_rollback(db: sqlite3.Connection, rollback: Rollback) -> None:
 
 
 class SharingPause:
-    """The pause in a running daemon. Code that shares without an act of the user asks `is_blocked` first."""
+    """The pause of automatic sharing after a rollback, in a running daemon.
+
+    Code that shares anything without an action by the user checks `is_blocked` first.
+    """
 
     def __init__(
         self, write: Callable[[Callable[[sqlite3.Connection], Rollback | None]], Awaitable[Rollback | None]]
@@ -56,7 +60,7 @@ class SharingPause:
         return self.rollback is not None and not self.rollback.reviewed
 
     def is_blocked(self, action: str = "") -> bool:
-        """Tell whether an action must wait. `action` is as in `allow`."""
+        """Tell whether an action must wait for the pause to end. `action` is a name as given to `allow`."""
         return self.rollback is not None and self.is_active and action not in self.rollback.allowed
 
     async def wait(self, action: str = "") -> None:
@@ -65,23 +69,27 @@ class SharingPause:
             await self._changed.wait()
 
     async def load(self, now: int) -> None:
-        """Read the mark when the daemon starts."""
+        """Load the last rollback at the daemon's start, and give it the time `now` if it has none."""
         await self._update_rollback(lambda old: old and replace(old, time=old.time or now))
 
     async def on_unknown_own_record(self, time: int, *, now: int) -> None:
-        """Pause because this device signed a record at `time` and forgot it, unless the cause is known."""
+        """Pause because the database lacks a record that this device signed at `time`.
+
+        Nothing changes if a known rollback explains the loss.
+        """
         await self._update_rollback(
             lambda old: old if old and time <= old.time else Rollback(COPY, 0, max(time, now))
         )
 
     async def allow(self, *actions: str) -> bool:
-        """Exempt what the user has just asked for; return whether any of it was waiting."""
+        """Exempt actions that the user has just asked for. Return whether any of them was blocked."""
         if not any(map(self.is_blocked, actions)):
             return False
         await self._update_rollback(lambda old: old and replace(old, allowed=old.allowed.union(actions)))
         return True
 
     async def end(self) -> None:
+        """End the pause by marking the rollback as reviewed."""
         await self._update_rollback(lambda old: old and replace(old, reviewed=True, allowed=frozenset()))
 
     async def _update_rollback(self, update: Callable[[Rollback | None], Rollback | None]) -> None:

@@ -18,28 +18,28 @@ from pknd.storage.store.engine.erasure import schedule_erasure
 
 
 class DraftCause(StrEnum):
-    """The last thing that happened to a draft beside typing. Its editor says so."""
+    """The reason for a draft's last change. The editor explains any reason other than typing."""
 
     TYPED = "typed"
     LATE = "late"
-    """It was a version that missed an erasure or a move."""
+    """The draft was a version that missed an erasure or a move."""
     DROPPED = "dropped"
-    """Old versions were deleted, and its start with them."""
+    """Old versions were deleted, including those that the draft began with."""
     ERASED = "erased"
     MOVED = "moved"
     ORIGIN = "origin"
-    """It is a copy of a page that was since moved or erased, or had words erased."""
+    """The draft is a copy of a page that was since moved or erased, or had words erased."""
     CLEANED = "cleaned"
     """The user erased words in the draft itself."""
     FILES = "files"
-    """It has the files of a draft whose page is gone."""
+    """The draft has the files of another draft whose page is gone."""
     MIXED = "mixed"
-    """Its page is gone, and no start tells the user's words from the page's."""
+    """The draft's page is gone, and without a base the user's words cannot be told from the page's."""
 
 
 @value_class
 class DraftBase:
-    """The versions that a draft began with. `content` is None if they went before pkn kept their text."""
+    """The versions that a draft began with. `content` is None if they were deleted before pkn saved it."""
 
     item: Cid
     versions: tuple[Cid, ...]
@@ -49,34 +49,39 @@ class DraftBase:
 
 @value_class
 class PrivateDraft:
+    """A text that the user is writing and has not published, with the state of its editor's form."""
+
     id: str
     base: DraftBase | None
-    """None for a new text."""
+    """The versions that the draft began with, or None for a new text."""
     content: DraftContent
     time: int
     cause: DraftCause = DraftCause.TYPED
     late_versions: tuple[Cid, ...] = ()
-    """The user's late versions behind it. Done and Discard take them back."""
+    """The user's late versions that the draft comes from. The Done and Discard buttons withdraw them."""
     place: str = "edit"
-    """Its editor: "edit" or "suggest" for an item, or else an address."""
+    """The draft's editor: "edit" or "suggest" for an item, or else the editor's address."""
     fields: Mapping[str, str] = field(default_factory=dict)
-    """The other fields of its form. `live` is the point that it has reached in a shared draft.
+    """The other fields of the editor's form. `live` is the point reached in a shared draft.
 
-    `origin` is the `encode_base` of the earlier version, or the other page, that its text was copied from.
+    `origin` is the `encode_base` text of the earlier version, or other page, that the text was copied from.
     """
     stamp: str = ""
-    """The tab that saved it last, and the number of that save."""
+    """The browser tab that saved the draft last, and the number of that save."""
 
 
 @value_class
 class DraftFile:
+    """A file that is attached to a private draft."""
+
     name: str
     size: int
     is_chosen: bool
-    """Whether it is published even if the text does not name it."""
+    """Whether the file is published even if the text does not refer to it."""
 
 
 def encode_base(base: DraftBase) -> str:
+    """Encode a draft's base as JSON."""
     versions, content = list(map(cid_text, base.versions)), base.content and asdict(base.content)
     return _to_json(
         {"item": cid_text(base.item), "versions": versions, "level": base.level, "content": content}
@@ -84,7 +89,7 @@ def encode_base(base: DraftBase) -> str:
 
 
 def decode_base(text: str) -> DraftBase:
-    """Read what `encode_base` wrote. Raises ValueError for anything else."""
+    """Decode what `encode_base` wrote. Raises ValueError for anything else."""
     match json.loads(text):
         case {"item": str(item), "versions": list(ids), "level": int(level), "content": content}:
             versions = tuple(parse_cid(str(version_id)) for version_id in ids)
@@ -137,7 +142,7 @@ def _select_drafts(db: sqlite3.Connection, condition: str, value: object) -> lis
 
 
 def put_private_draft(db: sqlite3.Connection, draft: PrivateDraft) -> None:
-    """Store a draft, in place of the one with its id. That one's files stay."""
+    """Store a draft, replacing any draft with the same id but keeping its files."""
     db.execute(
         "INSERT INTO private_draft VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (id)"
         " DO UPDATE SET (item, time, cause, late, place, stamp, fields, base, present)"
@@ -162,7 +167,10 @@ def delete_private_draft(db: sqlite3.Connection, draft_id: str) -> None:
 
 
 def erase_words_in_draft(db: sqlite3.Connection, draft_id: str, clean: Callable[[str], str]) -> None:
-    """Erase words in a draft. The page's stored steps go too, and its open editors get the cleaned text."""
+    """Erase words in a draft by applying `clean` to its texts.
+
+    The page's stored editing steps are deleted too, and its open editors get the cleaned text.
+    """
     if (draft := private_draft(db, draft_id)) is None:
         return
     if (base := draft.base) is not None:
@@ -193,14 +201,14 @@ def put_draft_file(db: sqlite3.Connection, draft_id: str, name: str, data: bytes
 
 
 def move_draft_files(db: sqlite3.Connection, draft_id: str, target_id: str) -> None:
-    """Hand files to another draft, whose text need not name them."""
+    """Move a draft's files to another draft, which publishes them even if its text does not refer to them."""
     db.execute(
         "UPDATE OR REPLACE draft_file SET draft = ?, chosen = 1 WHERE draft = ?", (target_id, draft_id)
     )
 
 
 def retain_draft_files(db: sqlite3.Connection, draft_id: str, names: Collection[str]) -> None:
-    """Delete all other files of a draft."""
+    """Delete all files of a draft except the named ones."""
     query = "DELETE FROM draft_file WHERE draft = ? AND name NOT IN (SELECT value FROM json_each(?))"
     db.execute(query, (draft_id, _to_json(list(names))))
 
@@ -210,7 +218,7 @@ def draft_ids(db: sqlite3.Connection) -> list[str]:
 
 
 def items_with_drafts(db: sqlite3.Connection) -> list[Cid]:
-    """List the items with a private draft, a stored tree, or a file that was published early."""
+    """List the items with a private draft, a shared draft, or a file that was published before its page."""
     query = (
         "SELECT item FROM private_draft UNION SELECT item FROM live_draft UNION SELECT item FROM early_file"
     )
@@ -218,11 +226,12 @@ def items_with_drafts(db: sqlite3.Connection) -> list[Cid]:
 
 
 def put_early_file(db: sqlite3.Connection, file: Cid, item: Cid) -> None:
-    """Note a file that is published before its page, for the colleagues in the editor."""
+    """Record that a file was published before its page, so that colleagues in the editor can see it."""
     db.execute("INSERT OR IGNORE INTO early_file VALUES (?, ?)", (file, item))
 
 
 def early_files(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+    """List the files that were published for a page's draft before the page itself."""
     return [Cid(file) for (file,) in db.execute("SELECT file FROM early_file WHERE item = ?", (item,))]
 
 

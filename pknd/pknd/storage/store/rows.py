@@ -23,8 +23,8 @@ def insert_rows(
 ) -> None:
     """Insert rows of `width` values each.
 
-    `into` is the statement up to its values (`INSERT OR IGNORE INTO tag (tag, record)`), `suffix` what
-    follows them.
+    `into` is the statement up to its values (`INSERT OR IGNORE INTO tag (tag, record)`), and `suffix` is the
+    SQL after them.
     """
     row_placeholders = f"({','.join('?' * width)})"
     for batch in _fixed_size_batches(rows):
@@ -35,14 +35,14 @@ def insert_rows(
 def insert_from_values(
     db: sqlite3.Connection, into: str, select: str, rows: Sequence[Sequence[object]]
 ) -> None:
-    """Insert the result of a query that sees `rows` as `found (column1, column2, …)`."""
+    """Insert the result of a query that reads `rows` as the table `found (column1, column2, …)`."""
     select_from_values(db, f"{into} {select}", rows)
 
 
 def select_from_values(
     db: sqlite3.Connection, select: str, rows: Sequence[Sequence[object]], *parameters: object
 ) -> list[Any]:
-    """Run a query that sees `rows` as `found (column1, column2, …)`, in batches."""
+    """Run a query that reads `rows` as the table `found (column1, column2, …)`, in batches."""
     selected = []
     for batch in _fixed_size_batches(rows):
         row_placeholders = f"({','.join('?' * len(batch[0]))})"
@@ -56,7 +56,7 @@ def select_from_values(
 def select_in(
     db: sqlite3.Connection, statement: str, values: Sequence[object]
 ) -> Iterator[tuple[object, ...]]:
-    """Run a statement that ends in `IN` for all values."""
+    """Append the list of `values` to a statement that ends in `IN`, run it in batches, and yield its rows."""
     for batch in slice_into_batches(values, MAX_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(batch))})", batch)
 

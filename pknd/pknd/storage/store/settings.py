@@ -1,6 +1,7 @@
 """All keys of the table `setting`: the daemon's internal state, separate from `pkn config`.
 
-A key that ends in a colon is a family, whose members `of` names. Released keys and codecs never change.
+A key that ends in a colon is the prefix of a family of settings, and `Setting.of` selects one member.
+Released keys and codecs never change.
 """
 
 from __future__ import annotations
@@ -33,11 +34,13 @@ def _flag_codec(true_bytes: bytes) -> Codec[bool]:
 
 
 class Setting(NamedTuple, Generic[T]):
+    """A typed key of the table `setting`, or the prefix of a family of such keys."""
+
     key: str
     codec: Codec[T]
 
     def of(self, *parts: bytes | str | int) -> Setting[T]:
-        """Name a member of a family. Bytes become hexadecimal digits, and colons join the parts."""
+        """Return the family's member with this key suffix. Bytes become hex digits; colons join the parts."""
         suffix = ":".join(part.hex() if isinstance(part, bytes) else str(part) for part in parts)
         return Setting(self.key + suffix, self.codec)
 
@@ -55,7 +58,7 @@ class Setting(NamedTuple, Generic[T]):
         db.execute("DELETE FROM setting WHERE key = ?", (self.key,))
 
     def members(self, db: sqlite3.Connection) -> dict[str, T]:
-        """Read all settings whose keys begin with this one, by the rest of their keys."""
+        """Read all settings whose keys begin with this key, as a dict by the rest of their keys."""
         rows = db.execute(f"SELECT key, value {_FAMILY_MEMBERS_SQL}", (self.key,))
         return {key.removeprefix(self.key): self.codec.decode(value) for key, value in rows}
 

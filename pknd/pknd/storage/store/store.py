@@ -49,12 +49,15 @@ BLOCKS_NAME = "blocks"
 TIDY_PAUSE_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
 MAX_AWAITED_ERASURE_BYTES = 64 * 1024 * 1024
-"""Up to this database size, a retracting command waits for erasure."""
+"""Largest database for which a command that retracts waits until the erasure is finished."""
 _SAVE_WORDS_WAIT_SECONDS = 3.0
 ERASURE_TIMEOUT_SECONDS = 20.0
 """Longest wait for erasure."""
 _CHANGES_BEFORE_RELEASE = 4_000
-"""The rows that the last batch of a long sync changes. A save with hundreds of links stays below."""
+"""Number of changed rows after which the idle store releases memory.
+
+The last batch of a long sync changes this many. A save with hundreds of links stays below.
+"""
 
 
 class Store:
@@ -154,12 +157,12 @@ class Store:
         return self._readers.read_blocking(work)
 
     def start_damage_check(self) -> None:
-        """Start checking a database that was too large to check on opening."""
+        """Start a background check for damage if the database was too large to check on opening."""
         if self._page_file.size > self._max_checked_bytes:
             self._initial_check = self._maintenance.start_damage_check()
 
     async def wait_for_initial_check(self) -> None:
-        """Wait for the first second or two of `start_damage_check`."""
+        """Wait for the first second or two of the check that `start_damage_check` began."""
         if self._initial_check is not None:
             await asyncio.wrap_future(self._initial_check)
 

@@ -44,7 +44,7 @@ _IN_ROW, _IN_FILE, _IN_OWN_FILE = 0, 1, 2
 
 @value_class
 class OwnFile:
-    """A user's file that stays in place, and is chunked again on demand.
+    """A user's file that is not copied into the store. Its chunks are read from it in place, on demand.
 
     `pieces` define the content if it is not the whole file.
     """
@@ -95,9 +95,9 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
 def register_block_files(
     db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, int]], *, record: int
 ) -> list[Cid]:
-    """Register (CID, size) of files from `BlockFiles.adopt`, and return those kept.
+    """Add rows for the block files, given as (CID, size), that `BlockFiles.move_into_place` has stored.
 
-    The others were deleted as strays meanwhile.
+    Return the CIDs that were registered. The other files were deleted as strays meanwhile.
     """
     registered = []
     drop_lost_block_references(db, [cid for cid, _ in blocks if files.exists(cid)])
@@ -115,7 +115,7 @@ def register_block_files(
 
 
 def attach_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
-    """Attach the blocks that are already held to a record, and return them."""
+    """Attach to a record those of the blocks that are already stored, and return their CIDs."""
     stored_cids = {cid for cid in cids if has_block(db, cid)}
     db.executemany(
         "INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(cid, record) for cid in stored_cids]
@@ -133,14 +133,14 @@ def attach_version_blocks(db: sqlite3.Connection, version: Cid, *, record: int) 
 
 
 class StoredBlock(NamedTuple):
-    """A held block's size, and whether the given record uses it."""
+    """A stored block's size, and whether the given record uses it."""
 
     size: int
     is_used: bool
 
 
 def find_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> dict[Cid, StoredBlock]:
-    """Look up which blocks are held, for any record."""
+    """Look up which of the blocks are stored, for any record, and whether `record` uses each."""
     stored = {}
     for cid in cids:
         row = db.execute(
@@ -154,13 +154,13 @@ def find_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: i
 
 
 def count_record_blocks(db: sqlite3.Connection, record: int) -> int:
-    """Count a record's held blocks."""
+    """Count a record's stored blocks."""
     row = db.execute("SELECT count(*) FROM block_use WHERE record = ?", (record,)).fetchone()
     return int(row[0])
 
 
 def list_record_blocks(db: sqlite3.Connection, record: int) -> list[Cid]:
-    """List a record's held blocks, except those in own files."""
+    """List a record's stored blocks, except those in the user's own files."""
     rows = db.execute(
         "SELECT cid FROM block WHERE place <> ? AND cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (_IN_OWN_FILE, record),
@@ -169,7 +169,7 @@ def list_record_blocks(db: sqlite3.Connection, record: int) -> list[Cid]:
 
 
 def sum_record_bytes(db: sqlite3.Connection, record: int) -> int:
-    """Sum the sizes of a record's held blocks, except those in changed or missing own files."""
+    """Sum the sizes of a record's stored blocks, except those in changed or missing own files."""
     row = db.execute(
         "SELECT coalesce(sum(size), 0) FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (record,),
@@ -178,7 +178,7 @@ def sum_record_bytes(db: sqlite3.Connection, record: int) -> int:
 
 
 def put_own_file(db: sqlite3.Connection, own_file: OwnFile, *, record: int) -> None:
-    """Reference an own file's chunks in place, replacing references to earlier files with them."""
+    """Register a user's file as the source of its chunks, replacing earlier files with those chunks."""
     cursor = db.execute(
         "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)",
         (
@@ -219,7 +219,7 @@ def put_own_file(db: sqlite3.Connection, own_file: OwnFile, *, record: int) -> N
 
 
 def set_complete(db: sqlite3.Connection, record: int) -> None:
-    """Mark a record's payload as fully held."""
+    """Mark a record's payload as completely stored."""
     db.execute("UPDATE payload SET complete = 1 WHERE record = ?", (record,))
 
 
@@ -234,13 +234,13 @@ def has_block(db: sqlite3.Connection, cid: Cid) -> bool:
 
 
 def block_size(db: sqlite3.Connection, cid: Cid) -> int | None:
-    """Return a block's size, or None if it is not held."""
+    """Return a block's size, or None if it is not stored."""
     row = db.execute("SELECT size FROM block WHERE cid = ?", (cid,)).fetchone()
     return None if row is None else int(row[0])
 
 
 def is_in_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
-    """Tell whether a block is in an own file."""
+    """Tell whether a block is read in place from one of the user's own files."""
     row = db.execute("SELECT place FROM block WHERE cid = ?", (cid,)).fetchone()
     return row is not None and row[0] == _IN_OWN_FILE
 
@@ -311,16 +311,16 @@ def read_own_file_chunk(
 
 
 COPY_SCOPE = b"\x01"
-"""Stands for the scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
+"""Placeholder scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
 _SCOPE_SQL = (
     f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {RECORD_COPY}"  # noqa: S608
     f" AND record.scope = x'' AND NOT EXISTS ({KNOWN_SHARES} AND +share.scope = x'')), record.scope)"
 )
-"""SQL for a record's scope. A lapsed copy gets one that no peer has."""
+"""SQL for a record's scope. A lapsed copy gets a scope that no peer has."""
 
 
 def scopes_using_block(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
-    """Return the scopes that use a block. A reader of any of them may have it."""
+    """Return the scopes of the records that use a block. A reader of any such scope may get it."""
     rows = db.execute(
         f"SELECT DISTINCT {_SCOPE_SQL} FROM block_use JOIN record ON record.rowid = block_use.record"  # noqa: S608
         " WHERE block_use.cid = ?",
@@ -330,7 +330,7 @@ def scopes_using_block(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
 
 
 def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
-    """List (CID, size, scope) for each use of the given blocks that are in the database."""
+    """List (CID, size, scope) for each use of the given blocks, if their data is inside the database."""
     return select_from_values(
         db,
         f"SELECT DISTINCT block.cid, size, {_SCOPE_SQL} FROM found CROSS JOIN block ON block.cid = column1"  # noqa: S608
@@ -342,7 +342,7 @@ def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[
 
 
 def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Cid, bytes]) -> list[int]:
-    """Keep verified payloads of one block, by record id. Return the rows of the records still held."""
+    """Store verified one-block payloads, by record id. Return the rows of the records that still exist."""
     targets = select_from_values(
         db,
         "SELECT id, cid, record FROM found CROSS JOIN record ON id = column1"

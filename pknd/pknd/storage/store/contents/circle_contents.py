@@ -1,4 +1,4 @@
-"""The contents of named circles: files with their copies, and texts that are missing or have no copy."""
+"""Queries on the contents of named circles: files, the devices that have copies, and missing texts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pknd.storage.store.records.late_versions import IS_LATE
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
 CopyHolders: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
-"""The devices that have a file, each with the time at which it said so."""
+"""The devices that have a file, each with the time at which it announced its copy."""
 
 
 class CircleContent(NamedTuple):
@@ -48,15 +48,16 @@ def list_circle_files(db: sqlite3.Connection, circles: Collection[str]) -> list[
 
 
 def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
-    """List the texts that are not here, old versions too."""
+    """List the texts in some circles whose content is not stored, including old versions."""
     return _select_contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
 
 
 def read_copy_holders(
     db: sqlite3.Connection, *, now: int, for_version: Cid | None = None
 ) -> dict[Cid, CopyHolders]:
-    """Read what devices have said of their copies, by version; with `for_version`, of that version at
-    least.
+    """Return the devices that have announced a copy, by version.
+
+    With `for_version`, only announcements that name that version are read. They may name other versions too.
     """
     rows = db.execute(
         "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"  # noqa: S608

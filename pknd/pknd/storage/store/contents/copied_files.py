@@ -11,16 +11,13 @@ from pknd.storage.store.contents.own_pieces import content_length
 
 
 def write_file_blocks(files: BlockFiles, file: OwnFile) -> None:
-    """Write a file's blocks to disk for a later `register_copied_file`.
-
-    This blocks, and raises OriginalChanged.
-    """
+    """Write a file's blocks to disk for a later `register_copied_file`. Blocks; raises OriginalChanged."""
     for position in range(len(file.chunks)):
         files.write(file.chunks[position], _read_chunk(file, position))
 
 
 def register_copied_file(db: sqlite3.Connection, files: BlockFiles, file: OwnFile, *, record: int) -> None:
-    """Keep the blocks that `write_file_blocks` wrote for a record."""
+    """Register the blocks that `write_file_blocks` wrote, as the content of a record."""
     # Another file with this content may go away as well.
     db.executemany(
         "DELETE FROM block WHERE cid = ? AND own_file IS NOT NULL", [(cid,) for cid in file.chunks]

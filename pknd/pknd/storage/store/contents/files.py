@@ -138,7 +138,7 @@ class BlockFiles:
             system.sync_path(folder)
 
     def stored_cids(self) -> Iterator[Cid]:
-        """Yield the blocks that have a file, skipping other names."""
+        """Yield the CIDs of the blocks that have a file, skipping files with other names."""
         for path in self._folder.glob("??/*"):
             with contextlib.suppress(BadId):
                 yield parse_cid(path.name)

@@ -1,4 +1,4 @@
-"""The visible items whose content is not here."""
+"""Queries for the visible items whose content is not stored on this machine."""
 
 from __future__ import annotations
 
@@ -13,10 +13,7 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 class MissingContent(NamedTuple):
-    """`id` is the record's, and `cid` that of the payload's first block.
-
-    `is_partly_stored`: some block is here.
-    """
+    """A version whose content must still be fetched. `id` is its record, and `cid` its first block."""
 
     row: int
     id: Cid
@@ -30,7 +27,10 @@ class MissingContent(NamedTuple):
 def missing_contents(
     db: sqlite3.Connection, rows: Collection[int], *, short_bytes: int = 0
 ) -> Iterator[MissingContent]:
-    """Describe some rows. Own ones come first, then short ones, and the newest of each."""
+    """Yield the missing contents of visible records among `rows`, in the order for fetching.
+
+    The user's own come first, then those up to `short_bytes`. Within each group the newest come first.
+    """
     matching_rows = db.execute(
         "SELECT record.rowid, record.id, author, signer, cid, size,"  # noqa: S608
         " EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid)"
@@ -43,7 +43,10 @@ def missing_contents(
 
 
 def missing_content_rows(db: sqlite3.Connection) -> list[int]:
-    """List the rows of all versions without content, from indexes alone. No lead's is fetched unasked."""
+    """List the rows of all versions without content, reading only indexes.
+
+    Versions by leads (second-degree contacts) are left out, since they are fetched only on request.
+    """
     rows = db.execute(
         "SELECT record FROM payload WHERE NOT complete AND +record NOT IN"
         " (SELECT record.rowid FROM lead CROSS JOIN record INDEXED BY record_author USING (author))"

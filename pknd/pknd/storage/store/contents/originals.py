@@ -23,7 +23,7 @@ class OriginalChanged(Exception):
 
 
 class OwnFileRow(NamedTuple):
-    """Row of an own file. `pieces` is missing in databases that wait for their update."""
+    """The row of a user's file that is read in place. Databases that await migration have no `pieces`."""
 
     path: bytes
     size: int

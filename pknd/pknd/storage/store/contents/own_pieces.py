@@ -15,7 +15,7 @@ Piece = tuple[int, int] | bytes | int
 
 
 def encode_pieces(pieces: Sequence[Piece]) -> str | None:
-    """Return pieces as the database keeps them."""
+    """Encode pieces as JSON for the database, or return None if there are none."""
     if not pieces:
         return None
     return json.dumps([piece.hex() if isinstance(piece, bytes) else piece for piece in pieces])

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import Cid, cid_digest, cid_text
 from pkn_system import system
 
 _MAX_FILES = 64
-"""Each is at most a block of 1 MiB; the oldest go first."""
+"""Number of idle partial files to keep, each of at most 1 MiB. The oldest are deleted first."""
 _MIN_KEPT_BYTES = 64 * 1024
 """Smaller parts are cheaper to fetch again."""
 _READ_BYTES = 256 * 1024
@@ -24,7 +24,7 @@ _NO_DESCRIPTOR = -1
 
 
 class PartialBlocks:
-    """A folder of partial blocks. Methods block and are thread-safe."""
+    """A folder of partly fetched blocks. Its methods are blocking and thread-safe."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -32,7 +32,7 @@ class PartialBlocks:
         self._open_paths: set[Path] = set()
 
     def open(self, cid: Cid, *, max_bytes: int) -> PartialFile:
-        """Reserve a block's partial file. `begin` reads it."""
+        """Reserve a block's partial file. `PartialFile.begin` then opens and reads it."""
         name = cid_text(cid)
         with self._lock:
             number, path = 0, self._folder / name
@@ -67,9 +67,10 @@ class PartialBlocks:
 
 
 class PartialFile:
-    """A block being received (a `Receiving`), which the caller must `close`.
+    """The file of a block that is being received. The caller must `close` it.
 
-    `length` counts all its bytes, and `resumed_bytes` those from an earlier transfer.
+    `length` counts all its bytes, and `resumed_bytes` those from an earlier transfer. It implements the
+    protocol `BlockSink`.
     """
 
     def __init__(self, path: Path, max_bytes: int, on_closed: Callable[[Path], None]) -> None:
@@ -124,7 +125,7 @@ class PartialFile:
         return self._digest.digest() == cid_digest(cid)
 
     def end(self) -> None:
-        """Accept the end of the data."""
+        """Do nothing, since a file needs no action when the block is complete."""
 
     def sync(self) -> None:
         """Flush the bytes to disk."""

@@ -1,4 +1,4 @@
-"""Reading an item's content from the disk: chunk by chunk, opened where it is sealed."""
+"""Reading of an item's content from disk, chunk by chunk. Sealed chunks are decrypted."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ MAX_SHOWN_TEXT_BYTES = 2 * 1024 * 1024
 
 
 def first_missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> WantedBlock | None:
-    """The first block of a payload that is not held; None if all are. Walks the manifests that are here.
+    """Return the first block of a payload that is not stored, or None. This walks the stored manifests.
 
     Raises:
         BadManifest: the tree is not that of the payload's size.
@@ -47,7 +47,7 @@ def first_missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payl
 
 
 def list_chunk_cids(db: sqlite3.Connection, payload: Payload, files: BlockFiles) -> list[Cid]:
-    """The CIDs of a complete payload's chunks, in order."""
+    """List the CIDs of a complete payload's chunks, in order."""
     walk = PayloadWalk(payload)
     cids = []
     while (wanted := walk.wanted) is not None:
@@ -62,12 +62,12 @@ def list_chunk_cids(db: sqlite3.Connection, payload: Payload, files: BlockFiles)
 
 
 def decrypt_chunk(payload: Payload, number: int, block: bytes) -> bytes:
-    """The plaintext of a chunk; raises BadChunk where the key does not open it."""
+    """Return a chunk's plaintext, decrypting it if the payload has a key. Raises BadChunk if that fails."""
     return block if payload.key is None else open_chunk(payload.key, number, block)
 
 
 def read_chunk(db: sqlite3.Connection, files: BlockFiles, payload: Payload, number: int, cid: Cid) -> bytes:
-    """The plaintext of one chunk.
+    """Read the plaintext of one chunk.
 
     Raises:
         LookupError: it is not here. BadChunk: the key does not open it. OriginalChanged.
@@ -79,7 +79,7 @@ def read_chunk(db: sqlite3.Connection, files: BlockFiles, payload: Payload, numb
 
 
 def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bytes:
-    """The plaintext of a payload that is not large.
+    """Read a payload's entire plaintext into memory. Use this only for payloads that are not large.
 
     Raises:
         LookupError: it is not here. BadManifest, BadChunk, OriginalChanged.
@@ -93,16 +93,14 @@ def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) ->
 def read_text(
     db: sqlite3.Connection, files: BlockFiles, version: StoredRecord, *, max_bytes: int
 ) -> str | None:
-    """The beginning of an item's text, at most `max_bytes` bytes; None where there is none or it is not
-    here.
-    """
+    """Read up to `max_bytes` of an item's text. Return None if there is no text that can be read here."""
     item = version.record.body
     if not isinstance(item, Item) or item.payload is None or not is_text(item.payload):
         return None
     try:
         data = b"".join(_read_leading_chunks(db, files, item.payload, max_bytes))
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
-        # What the author signed need not fit together: such an item has no text, and does no harm.
+        # An author can sign an inconsistent payload. Such an item has no text, and does no harm.
         return None
     return data[:max_bytes].decode("utf-8", errors="ignore" if len(data) > max_bytes else "replace")
 
@@ -115,7 +113,7 @@ def _read_leading_chunks(
         and payload.size <= SEALED_CHUNK_BYTES
         and (block := read_unchecked_block(db, files, payload.cid))
     ):
-        # Its tag shows damage too, and hashing would double the cost.
+        # The authentication tag detects damage too, and hashing would double the cost.
         with suppress(BadChunk):
             yield open_chunk(payload.key, 0, block)
             return

@@ -1,4 +1,4 @@
-"""The queue of files whose words this machine recognises, with the outcome of each."""
+"""The queue of scans and recordings for text recognition on this machine, with the outcome of each."""
 
 from __future__ import annotations
 
@@ -33,7 +33,11 @@ _FROM_QUEUE_SQL = (
 
 
 class RecognitionScope(NamedTuple):
-    """The files that a device signed. With `everybody`, also all others in the `teams` where it writes."""
+    """The selection of files that a device recognises.
+
+    These are the files that it signed, outside teams or in `teams`, where it may write. With `everybody`,
+    other devices' files in those teams count too.
+    """
 
     device: bytes
     teams: Collection[str]
@@ -45,7 +49,12 @@ class RecognitionScope(NamedTuple):
 
 
 class RecognitionJob(NamedTuple):
-    """A file's row. Its migration explains the columns."""
+    """The state of one file's recognition, as stored in the table `recognition`.
+
+    `no_words` is the reason why the file has no words. `asked` counts the open requests to recognise it
+    again. `agreed` is a digest of the erasures that the user was warned of, or None until the first try has
+    ended.
+    """
 
     is_done: bool = False
     problem: str | None = None
@@ -63,6 +72,7 @@ def read_job(db: sqlite3.Connection, version: StoredRecord) -> RecognitionJob:
 
 
 def list_unqueued_files(db: sqlite3.Connection, scope: RecognitionScope) -> list[StoredRecord]:
+    """List one batch of the files in the scope that have no row in the queue yet."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = 'file'"  # noqa: S608
         f" AND rowid NOT IN (SELECT record FROM recognition) AND {_IN_SCOPE_SQL} LIMIT {_BATCH_SIZE}",
@@ -72,6 +82,7 @@ def list_unqueued_files(db: sqlite3.Connection, scope: RecognitionScope) -> list
 
 
 def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
+    """Add files to the queue. A version with the same payload as an earlier one inherits its outcome."""
     # A new title is no reason to read a file again.
     db.executemany(
         f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB_COLUMNS})"  # noqa: S608
@@ -111,9 +122,9 @@ def next_file(
     absent: Collection[int],
     paused: Collection[int],
 ) -> StoredRecord | None:
-    """Choose a waiting file: those that are here first, then new ones, then scans, then the newest.
+    """Choose the next waiting file. Prefer stored contents, then first tries, then scans, then the newest.
 
-    The `absent` rows are passed over until their content has come, and the `paused` ones in any case.
+    The `absent` rows are skipped until their content has arrived, and the `paused` rows in any case.
     """
     row = db.execute(
         f"SELECT record.rowid {_FROM_QUEUE_SQL} AND NOT is_done"  # noqa: S608
@@ -146,10 +157,11 @@ def finish_job(db: sqlite3.Connection, version: StoredRecord, job: RecognitionJo
 
 
 def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_packs: Collection[str]) -> bool:
-    """Offer the finished files of a kind again if its languages or its model have changed.
+    """Record the language packs or model for each kind of file, and return whether any has changed.
 
-    `missing_packs` are the wanted packs that are not installed. The loss of one promises no better reading.
-    Returns whether a name is new, as all are after an upgrade.
+    After an upgrade all count as changed. If a kind's have changed, its finished files are offered to the
+    user for another recognition. `missing_packs` are the wanted packs that are not installed. Losing a pack
+    causes no offer, since it promises no better result.
     """
     stored = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
     for kind, name in names.items():
@@ -161,7 +173,10 @@ def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_pac
 
 
 def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> None:
-    """End the offer for some versions. Those marked True have a transcript, and so are not without words."""
+    """Stop offering to recognise some versions again.
+
+    A version that maps to True has a transcript, so it no longer counts as having no words.
+    """
     db.executemany(
         "UPDATE recognition SET is_offered = 0, no_words = CASE WHEN NOT ?2 THEN no_words END"
         " WHERE record = (SELECT rowid FROM record WHERE id = ?1)",
@@ -184,7 +199,7 @@ def queued_rows(db: sqlite3.Connection, scope: RecognitionScope, *, offered: boo
 
 
 def requeue_versions(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Collection[Cid]) -> None:
-    """Queue some versions again, and end the offer for these and the `answered` ones."""
+    """Queue the `agreed` versions again. Stop offering another try for them and the `answered` ones."""
     version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
     db.executemany(f"UPDATE recognition SET is_offered = 0 {version}", zip((*agreed, *answered)))  # noqa: S608
     db.executemany(
@@ -194,7 +209,7 @@ def requeue_versions(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answer
 
 
 def count_progress(db: sqlite3.Connection, scope: RecognitionScope) -> list[int]:
-    """Count the files that are done, all, waiting for their content, without words, and offered."""
+    """Count the queue's files as [done, all, waiting for content, without words, offered for another try]."""
     sums = "total(is_done), count(*), total(NOT (is_done OR complete)), total(is_done AND no_words NOT NULL)"
     return list(
         map(
@@ -207,6 +222,6 @@ def count_progress(db: sqlite3.Connection, scope: RecognitionScope) -> list[int]
 
 
 def list_problems(db: sqlite3.Connection, scope: RecognitionScope) -> list[tuple[int, str]]:
-    """List the rows of the files that lack some words, with the reasons, newest first."""
+    """List (row, problem) for the finished files whose recognition had a problem, newest first."""
     query = f"SELECT record.rowid, problem {_FROM_QUEUE_SQL} AND is_done AND problem NOT NULL ORDER BY 1 DESC"
     return db.execute(query, scope.sql_parameters).fetchall()

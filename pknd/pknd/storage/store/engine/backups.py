@@ -30,7 +30,7 @@ _GROWTH_FACTOR = 2
 """Growth factor that triggers an early backup, as after an import."""
 _PAGES_PER_STEP = 2048
 _SPARE_SPACE_DIVISOR = 8
-"""A new backup must leave this fraction of the database's size free."""
+"""A new backup must leave free space of at least the database's size divided by this."""
 _SNAPSHOT_PREFIX = "backup-"
 _NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
 

@@ -1,4 +1,4 @@
-"""Tracking of database damage found in this run."""
+"""Tracking of the database corruption that was detected since the store was opened."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translate_err
 
 
 class CorruptionState:
-    """Damage state shared by a store's threads. Any finding stops all writes."""
+    """Record of detected database corruption, shared by a store's threads. Any damage stops all writes."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -26,7 +26,7 @@ class CorruptionState:
         self._stats_lock = threading.Lock()
 
     def translate_error(self, error: BaseException) -> BaseException:
-        """Return the typed error for a failure, and remember damage."""
+        """Convert a SQLite or OS error to the store's own error type, and remember any damage."""
         if isinstance(self.damage, StoreReplaced) and isinstance(error, sqlite3.Error):
             return self.damage.copy()
         typed_error = translate_error(error, self._path)
@@ -35,6 +35,7 @@ class CorruptionState:
         return typed_error
 
     def report_damage(self, damage: StoreDamaged) -> None:
+        """Remember and log the damage, unless earlier damage is already known."""
         if self.damage is None:
             self.damage = damage
             log.event("store.damaged", LogLevel.ERROR, error=str(damage), hint=damage.hint)
@@ -46,7 +47,10 @@ class CorruptionState:
 
     @contextmanager
     def guard_write(self, connection: sqlite3.Connection) -> Iterator[None]:
-        """Guard a turn of the writer. SQLite itself goes on writing to a file that has lost its name."""
+        """Check before and after a write that the database's files were not replaced or deleted.
+
+        SQLite itself goes on writing to a deleted or renamed file. Known damage also refuses the write.
+        """
         self.check()
         self._update_file_stats(has_written=self._was_checkpointed(connection))
         try:
@@ -55,11 +59,11 @@ class CorruptionState:
             self.record_write()
 
     def record_write(self) -> None:
-        """Accept the files as the writer has left them, unless they were replaced meanwhile."""
+        """Remember the files' state after a write. Raises StoreReplaced if they were replaced meanwhile."""
         self._update_file_stats(has_written=True)
 
     def _was_checkpointed(self, connection: sqlite3.Connection) -> bool:
-        """Tell whether another program has emptied the log by a checkpoint, which loses nothing."""
+        """Tell whether another program has emptied the write-ahead log by a harmless checkpoint."""
         before, current = self._file_stats[self._wal_path], _stat(self._wal_path)
         if before is None or current is None or not os.path.samestat(before, current):
             return False
@@ -76,7 +80,7 @@ class CorruptionState:
             self._file_stats = self._verify_file_stats(has_written=has_written)
 
     def _verify_file_stats(self, *, has_written: bool) -> dict[Path, os.stat_result | None]:
-        """Return the present state of the files. Raises StoreReplaced."""
+        """Return the files' current `stat` results. Raises StoreReplaced if a file was replaced."""
         stats = {path: _stat(path) for path in self._file_stats}
         for path, before in self._file_stats.items():
             if before is not None and not _is_same_file(before, stats[path], has_written=has_written):
@@ -85,7 +89,7 @@ class CorruptionState:
         return stats
 
     def check_before_opening(self) -> None:
-        """Refuse a further connection to a replaced file, since it would spoil the log of the others."""
+        """Refuse a new connection to a replaced file, since it would corrupt the other connections' log."""
         if isinstance(self.damage, StoreReplaced):
             self.check()
         with self._stats_lock:
@@ -110,7 +114,7 @@ def _stat(path: Path) -> os.stat_result | None:
 
 
 def check_integrity(connection: sqlite3.Connection) -> str | None:
-    """Check a database's whole structure, and return its problem, if any.
+    """Run SQLite's `quick_check` on a database, and return the problem that it finds, or None.
 
     Raises sqlite3.Error if the check cannot start.
     """

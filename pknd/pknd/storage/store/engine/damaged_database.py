@@ -18,12 +18,11 @@ _HEADER_BYTES = 100
 def open_damaged_database(
     database: Path, *, work_dir: Path, backup: Path | None, new_database: Path
 ) -> Iterator[sqlite3.Connection | None]:
-    """Open a damaged database for reading; None if no table can be found.
+    """Open a damaged database for reading. Yield None if no table can be found.
 
-    Faults that stop SQLite are mended in a copy in the folder `work_dir`. All intact pages of a damaged log
-    are
-    applied. A damaged beginning is replaced by the first page of a `backup`, which has the tables in the same
-    places, or by the header of a `new_database` database.
+    Faults that stop SQLite are mended in a copy in `work_dir`. All intact pages of a damaged log are applied.
+    A damaged beginning is replaced by the first page of `backup`, which has the tables in the same places, or
+    else by the header of `new_database`.
 
     Raises:
         OSError: there is no room for the copy.

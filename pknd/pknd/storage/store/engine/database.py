@@ -35,7 +35,7 @@ APPLICATION_ID = 0x706B6E31
 SCHEMA_VERSION = len(MIGRATIONS)
 """The number of migrations. An older pkn refuses a home with a higher one."""
 OLDEST_SQLITE = (3, 36, 0)
-"""The first whose RETURNING gives the rows of a temporary table. start.py repeats it."""
+"""The first SQLite version whose RETURNING works on a temporary table. start.py repeats this number."""
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
 """Files up to this size are checked at every start (about 0.2 s). Larger ones are checked at the start after
 a crash, and otherwise in the background."""
@@ -127,7 +127,7 @@ def read_database_owner(path: Path) -> bytes | None:
 
 
 def find_wal_problem(path: Path) -> str | None:
-    """Describe log damage that would make SQLite drop commits. Raises OSError."""
+    """Describe any damage in the write-ahead log that would make SQLite drop commits. Raises OSError."""
     damage = None if was_closed_cleanly(path) else find_log_damage(wal_path(path), path)
     return None if damage is None else str(damage)
 

@@ -72,7 +72,7 @@ def release_database_pages(db: sqlite3.Connection, limit: int = 4 * _PAGES_FREED
 
 
 class Eraser:
-    """Erasure in the writer's thread, between transactions."""
+    """Eraser of the traces of deleted data. It works in the writer's thread, between transactions."""
 
     def __init__(
         self,

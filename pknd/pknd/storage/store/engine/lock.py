@@ -32,7 +32,8 @@ class HomeLock:
     def release(self) -> None:
         """Release the lock. Repeated calls are harmless."""
         if self._descriptor >= 0:
-            # The number will be used again. One byte stays, to keep room for the next on a full disk.
+            # Clear the process id, since the system reuses it. One byte stays, to keep room for the next id
+            # on a full disk.
             with suppress(OSError):
                 system.write_at(self._descriptor, b"\n", 0)
                 os.ftruncate(self._descriptor, 1)

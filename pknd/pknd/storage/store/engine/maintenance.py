@@ -25,7 +25,7 @@ _PAUSE_TO_WORK_RATIO = 9
 """Ratio of pause to work, which leaves nine tenths of the disk's time to others."""
 _MIN_PAUSE_SECONDS = 0.1
 _FULL_SPEED_SECONDS = 1.0
-"""There are no pauses in the first second, which is enough for most homes."""
+"""The check runs without pauses for this long, which is enough to finish it in most homes."""
 
 
 class StoreClosing(Exception):
@@ -33,7 +33,7 @@ class StoreClosing(Exception):
 
 
 class Maintenance:
-    """Backups, one at a time, and one search for damage after the start."""
+    """Runner of background threads for backups, one at a time, and for one damage check after the start."""
 
     def __init__(
         self, path: Path, page_file: PageFile, corruption: CorruptionState, now: Callable[[], int]
@@ -48,7 +48,7 @@ class Maintenance:
         self._threads_lock = threading.Lock()
 
     def back_up(self, *, replace_all: bool = False) -> Future[Path]:
-        """Begin a backup of the database. The result raises what `make_backup` raises."""
+        """Start a backup of the database in a thread. The future raises the errors of `make_backup`."""
         future: Future[Path] = Future()
         # The backup goes on if its caller is cancelled, and then sets its result.
         future.set_running_or_notify_cancel()

@@ -29,7 +29,7 @@ def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) 
     applied = count_applied_migrations(connection)
     if applied >= len(files):
         return
-    # These take 3 MiB, and most starts do not need them.
+    # These imports take 3 MiB, and most starts do not need them.
     from sqlite_utils import Database
     from sqlite_utils.migrations import Migrations
 

@@ -14,9 +14,10 @@ PIECE_BYTES = 4 * 1024 * 1024
 
 
 class PageFile:
-    """A descriptor that must outlive the store's last connection.
+    """The database file, opened for raw access to its pages in pieces of `PIECE_BYTES`.
 
-    Closing any descriptor of the file drops all SQLite locks of the process.
+    It must outlive the store's last connection, since closing any descriptor of the file drops all SQLite
+    locks of the process.
     """
 
     def __init__(self, path: Path) -> None:

@@ -16,13 +16,13 @@ T = TypeVar("T")
 
 READER_THREADS = 2
 MAX_WAITING_READS = 256
-"""Most queued reads. Further callers wait."""
+"""Maximum number of queued reads. Further callers wait."""
 BUSY_TIMEOUT_MS = 10_000
 _READER_CACHE_KIB = 4 * 1024
 
 
 def open_reader(path: Path) -> sqlite3.Connection:
-    """A connection that can only read; it belongs to one thread at a time."""
+    """Open a read-only connection. Only one thread at a time may use it."""
     connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
     try:
         connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
@@ -42,7 +42,7 @@ def open_checked_reader(path: Path, corruption: CorruptionState) -> sqlite3.Conn
 
 
 class ReaderPool:
-    """A thread pool that opens its connections lazily."""
+    """A pool of threads that read the database. Each opens its connection on first use."""
 
     def __init__(self, path: Path, corruption: CorruptionState) -> None:
         self._path = path

@@ -1,8 +1,8 @@
 """Replacement of a damaged database by a repaired one. A power cut at any moment loses neither.
 
-The damaged files get a second name below `damaged/` first. Then the new file gets the name `repaired.db`.
-From then on the repair counts as done, and the next start finishes it. The old log is deleted before the new
-file takes its place, because SQLite would replay it into the new file.
+The damaged files are first hard-linked or copied to a folder below `damaged/`. Then the new file is renamed
+to `repaired.db`. From then on the repair counts as done, and the next start finishes it. The old log is
+deleted before the new file takes its place, because SQLite would replay it into the new file.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ DAMAGED_FOLDER_NAME = "damaged"
 
 
 def save_damaged_database(database: Path, *, now: int) -> Path:
-    """Give the database and its log second names in a new folder, and return it. `now` is in ms since 1970.
+    """Link or copy the database and its log into a new folder, and return that. `now` is in ms since 1970.
 
     Raises:
         OSError: there is no room for copies, on a volume without hard links.
@@ -55,7 +55,7 @@ def link_or_copy(path: Path, target: Path) -> None:
 
 
 def install_repaired_database(repaired: Path, database: Path) -> None:
-    """Replace the database by a repaired one, which is closed."""
+    """Replace the database with a repaired one, which must be closed."""
     system.sync_path(repaired)
     system.rename(repaired, database.with_name(REPAIRED_DATABASE_NAME))
     system.sync_path(database.parent)
@@ -63,8 +63,10 @@ def install_repaired_database(repaired: Path, database: Path) -> None:
 
 
 def finish_replacing(database: Path) -> bool:
-    """Finish a replacement that was begun, and return whether there was one. The caller holds the home's
-    lock."""
+    """Finish a pending replacement of the database, and return whether there was one.
+
+    The caller holds the home's lock.
+    """
     home = database.parent
     repaired = home / REPAIRED_DATABASE_NAME
     was_pending = repaired.exists()

@@ -58,8 +58,8 @@ _DAMAGE_ERRORS = (sqlite3.Error, RecordError, BadEncoding, CannotOpen, ValueErro
 class SalvageResult:
     """The result of a salvage.
 
-    `records` counts those beyond the backup, and `refused` the readable but rejected ones by author.
-    `damaged_tables` names tables with unreadable rows.
+    `records` counts the records that the backup did not have. `refused` counts the readable but rejected
+    records by author. `damaged_tables` names the tables with unreadable rows.
     """
 
     records: int = 0
@@ -96,7 +96,7 @@ def salvage(
 
 
 def _copy_delivery_stages(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Mark as undelivered only the records that were so before."""
+    """Mark as undelivered only the records that were undelivered in the damaged database."""
     target.execute("UPDATE undelivered SET stage = 0")
     with suppress(*_DAMAGE_ERRORS):
         target.executemany(
@@ -111,7 +111,7 @@ def _copy_delivery_stages(source: sqlite3.Connection, target: sqlite3.Connection
 def readable_rows(
     db: sqlite3.Connection, table: str, columns: str, damaged_tables: set[str]
 ) -> Iterator[tuple[object, ...]]:
-    """Yield a table's readable rows, each led by its rowid, skipping damage."""
+    """Yield a table's readable rows, each with its rowid first. Skip damage, and add the table to the set."""
     query = f"SELECT rowid, {columns} FROM {table} NOT INDEXED WHERE rowid >= ? ORDER BY rowid"  # noqa: S608
     next_rowid: int | None = 0
     while next_rowid is not None:
@@ -194,8 +194,8 @@ def _read_from_both_ends(
 
 
 def _reapply_departures(target: sqlite3.Connection) -> None:
-    """Keep former members' late retractions without effect. Once one has deleted, nothing undoes it."""
-    # Their table may be the damaged one, and the lists of their work name them too.
+    """Keep former members' late retractions from taking effect, since their deletions cannot be undone."""
+    # `former_member` may be the damaged table, and the lists of their work in `listed_record` name them too.
     target.execute(
         "INSERT OR IGNORE INTO former_member SELECT DISTINCT author, circle, x'', 0 FROM listed_record"
     )
@@ -239,7 +239,7 @@ def _remove_retracted(target: sqlite3.Connection) -> None:
 
 @value_class
 class _SalvagedRecord:
-    """A wire record. `content_rowid` is the row that has its content."""
+    """A signed record as peers exchange it, and the rowid of its content in the damaged database."""
 
     block: bytes
     content_rowid: int
@@ -287,7 +287,7 @@ def _ingest_records(
 
 
 class _BlockCopier:
-    """Contents of records, by their rowid in the damaged database."""
+    """Copier of records' blocks from the damaged database to the new one."""
 
     def __init__(self, source: sqlite3.Connection, target: sqlite3.Connection, files: BlockFiles) -> None:
         self._source, self._target, self._files = source, target, files

@@ -1,4 +1,4 @@
-"""The kinds of traces in table `erasure`, and their erasure from a copy of the database."""
+"""Markers in table `erasure` for traces of deleted data, and their erasure from a copy of the database."""
 
 from __future__ import annotations
 
@@ -16,18 +16,24 @@ STRAY_FILES = b"\x00"
 BACKUP_TRACES = b"\x01"
 """Pseudo-CID for deleted data that only the backups still hold."""
 PASS_IN_PROGRESS = b"\x02"
-"""Pseudo-CID that replaces PAGES during a pass. A retraction meanwhile notes PAGES again and gets another
-pass."""
+"""Pseudo-CID that replaces `PAGE_TRACES` while an erasure pass runs.
+
+A retraction during the pass adds `PAGE_TRACES` again, and so gets another pass.
+"""
 DEFERRED_TRACES = b"\x03"
-"""Pseudo-CID for other people's deletions. It becomes PAGES and STRAYS when their turn comes."""
+"""Pseudo-CID for other people's deletions. It later turns into `PAGE_TRACES` and `STRAY_FILES`."""
 _MIN_SCHEMA_VERSION = 59
-"""Earlier databases may have another index. They are copied only before an upgrade, which a pass follows."""
+"""Oldest schema whose copies are erased, since older databases may have another index.
+
+They are copied only before an upgrade, and an erasure pass follows that.
+"""
 
 
 def erase_from_copy(path: Path) -> str | None:
-    """Erase the traces that a sound copy has taken over, and return its problem if that has damaged it.
+    """Erase the traces of deleted data from an intact copy of the database.
 
-    No connection to it may write afterwards.
+    Return the integrity problem if erasing has damaged the copy, else None. No connection to the copy may
+    write afterwards.
     """
     with closing(sqlite3.connect(path)) as db, db:
         if db.execute("PRAGMA user_version").fetchone()[0] < _MIN_SCHEMA_VERSION:

@@ -28,10 +28,10 @@ _Uint32Array = npt.NDArray[np.uint32]
 
 @value_class
 class _FrameBatch:
-    """Consecutive frames.
+    """Consecutive frames of the write-ahead log, as parallel arrays.
 
-    `commit_sizes` is the database's page count for a commit frame, else 0. `valid_checksums` marks checksums
-    that follow from the previous frame's.
+    `commit_sizes` has the database's page count for a commit frame, else 0. `valid_checksums` marks the
+    frames whose checksum follows from the previous frame's.
     """
 
     page_numbers: _Uint32Array
@@ -43,7 +43,7 @@ class _FrameBatch:
 
 @value_class
 class LogDamage:
-    """The first damaged frame, numbered from 1, of a log with these salts."""
+    """The first damaged frame of a write-ahead log, numbered from 1, and the salts that identify that log."""
 
     frame: int
     salts: int
@@ -53,10 +53,10 @@ class LogDamage:
 
 
 def find_log_damage(log: Path, database: Path) -> LogDamage | None:
-    """Find a damaged frame that was synced. Raises OSError.
+    """Find a frame of the write-ahead log that was damaged after it had been synced to disk.
 
-    Only a frame after the end of its transaction proves that. Damage in the last transaction looks like a
-    power cut.
+    Only an intact frame after the end of the damaged transaction proves that. Damage in the last transaction
+    looks like a power cut. Raises OSError.
     """
     page_size = _read_page_size(log, database)
     damage = None if page_size is None else _scan_for_damage(log, page_size)
@@ -83,6 +83,7 @@ def apply_log(log: Path, database: Path) -> None:
 
 
 def _scan_for_damage(log: Path, page_size: int) -> LogDamage | None:
+    """Return the first bad frame if an intact frame follows the end of its transaction, else None."""
     salts = _salts_in_header(log)
     frame_number, is_past_commit = 0, False
     # A damaged header hides all frames.

@@ -18,16 +18,16 @@ T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
 MAX_WAITING_WRITES = 512
-"""Most queued writes. Further callers wait."""
+"""Maximum number of queued writes. Further callers wait."""
 MAX_WRITES_PER_COMMIT = 256
-"""Writes in one transaction: enough to make the fsync cheap, few enough to answer soon."""
+"""Limit on the writes in one transaction: enough to make the fsync cheap, few enough to answer soon."""
 
 
 @dataclass(slots=True, eq=False)
 class WriteJob:
-    """A queued write. An `outside_transaction` job runs between transactions.
+    """A queued write, with the future that its caller awaits.
 
-    See `Store.write` for the others.
+    An `outside_transaction` job runs between transactions. See `Store.write` for `large` and `quiet`.
     """
 
     work: Work[Any]
@@ -52,13 +52,14 @@ class WriteJob:
 
 
 class GroupWriter:
-    """The owner of the writer's connection. It refuses all work once damage is known.
+    """The thread that owns the write connection, and commits queued jobs in groups.
 
-    `announce` runs in the event loop before results are delivered. The others run in the writer's thread:
-    - `before_commit` ends each group's transaction, and `on_rollback` follows if that fails.
-    - `after_commit` gets False after `quiet` or `outside_transaction` jobs. It returns the seconds until
-    `on_idle`.
-    - `on_idle` returns the same or None, and first runs at the start.
+    It refuses all work once damage is known. `announce` runs in the event loop before results are delivered.
+    The other callbacks run in the writer's thread.
+
+    `before_commit` runs at the end of each group's transaction, and `on_rollback` runs if the transaction
+    fails. `after_commit` gets False after `quiet` or `outside_transaction` jobs. It returns the seconds until
+    `on_idle` runs. `on_idle` returns the seconds until its next run or None, and first runs at the start.
     """
 
     def __init__(
@@ -148,7 +149,7 @@ class GroupWriter:
                     break
                 jobs.append(job)
             self._run_jobs(jobs)
-            # A job may hold a whole batch, and the next one may come in hours.
+            # Drop the references, since a job may hold a large batch and the next job may be hours away.
             first_job = job = None
 
     def _run_jobs(self, jobs: list[WriteJob]) -> None:

@@ -1,4 +1,4 @@
-"""The author and audience of each document, in memory, for restricting the index to a reader."""
+"""In-memory list of each document's author and audience, for restricting the index to one reader."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ _SELECT_DOCUMENTS = (
 )
 _SELECT_CHANGED = "SELECT doc FROM document_change WHERE seq > ?"
 _MAX_SNAPSHOTS = 3
-"""Another thread may read an older snapshot, in which a row number means another record."""
+"""Snapshots to keep. Another thread may read an older one, in which a row number means another record."""
 
 
 class DocumentGroup(NamedTuple):
-    """The facts that some documents have in common."""
+    """The author, audience, scope and language that a set of documents has in common."""
 
     author: AuthorId
     audience: str | None
@@ -40,7 +40,7 @@ class DocumentGroup(NamedTuple):
 
 
 class _CatalogueSnapshot(NamedTuple):
-    """The groups, numbered from 1, and each document's group and length after the change `seq`."""
+    """The catalogue after change `seq`: the groups, numbered from 1, and each document's group and length."""
 
     seq: int
     groups: dict[DocumentGroup, int]
@@ -50,7 +50,7 @@ class _CatalogueSnapshot(NamedTuple):
 
 
 class Catalogue:
-    """Thread-safe list of all documents. After its first use it reads only those that have changed."""
+    """Thread-safe cache of each document's group and length. Later uses read only the changed documents."""
 
     def __init__(self) -> None:
         self._snapshots = deque[_CatalogueSnapshot](maxlen=_MAX_SNAPSHOTS)
@@ -59,6 +59,7 @@ class Catalogue:
     def readable_subset(
         self, db: sqlite3.Connection, is_readable: Callable[[DocumentGroup], bool]
     ) -> DocumentSubset:
+        """Return the subset of the index with the documents whose group passes `is_readable`."""
         _, groups, group_numbers, lengths, stand_ins = self._current_snapshot(db)
         counts = np.bincount(group_numbers, minlength=len(groups) + 1).tolist()
         readable = {
@@ -87,6 +88,7 @@ class Catalogue:
 def _read_snapshot(
     db: sqlite3.Connection, seq: int, earlier: _CatalogueSnapshot | None
 ) -> _CatalogueSnapshot:
+    """Build the snapshot at change `seq`. With an `earlier` snapshot, read only the changed documents."""
     [size] = db.execute("SELECT coalesce(max(doc), 0) + 2 FROM document").fetchone()
     groups, group_numbers, lengths = (
         dict[DocumentGroup, int](),

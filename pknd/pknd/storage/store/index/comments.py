@@ -38,17 +38,17 @@ def add_comments(db: sqlite3.Connection, comments: Sequence[IndexedTerms]) -> No
 
 @value_class
 class CommentScore:
-    """A comment's score. It is `has_all_words` if it has all query words except stop words."""
+    """A comment's score, and whether the comment has all words of the query except stop words."""
 
     score: float
     has_all_words: bool
 
 
 def matching_comments(index: IndexReader, query: Query, statistics: Statistics) -> dict[int, CommentScore]:
-    """Score the matching comments, by row. The caller checks the word order of phrases.
+    """Score the comments that match a query, by row. The caller checks the word order of phrases.
 
-    Each word counts once. A comment counts as at least of mean length, so that brevity gives it no lead over
-    items.
+    Each word counts once. A short comment is scored as if it had the mean length, so that brevity gives it no
+    advantage over items.
     """
     if not index.has_comments():
         return {}
@@ -79,7 +79,7 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
 
 
 def _eligible_mask(index: IndexReader, query: Query, docs: Uint32Array) -> NDArray[np.bool_]:
-    """Mark the comments that still exist, have all phrase words and no excluded one."""
+    """Return a mask of the comments that still exist, have all phrase words, and have no excluded word."""
     eligible = ~are_among(docs, np.array(sorted(index.removed_docs), np.uint32))
     for term in query.excluded:
         eligible &= ~are_among(docs, _comments_with(index, term.stems)[0])

@@ -11,13 +11,14 @@ from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
 
 class DocumentText(NamedTuple):
-    """An extracted text, with the reason if some is missing."""
+    """A text extracted from a document, with the problem if all or part of it could not be extracted."""
 
     text: str
     problem: ExtractionProblem | None = None
 
     @property
     def missing_text(self) -> str | None:
+        """A message that tells the user what is missing and why, or None."""
         return describe_missing_text(self.problem, in_part=bool(self.text))
 
 
@@ -27,7 +28,7 @@ def _compress(text: str) -> bytes:
 
 
 def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
-    """Keep the text of an indexed document, which then counts as read."""
+    """Store the extracted text of an indexed document, and remove the document from the reading queue."""
     db.execute(
         "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
         (extracted.problem and extracted.problem.name, _compress(extracted.text), doc),
@@ -36,19 +37,19 @@ def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
 
 
 def queue_for_reading(db: sqlite3.Connection, *docs: int) -> None:
-    """Leave documents to the background reader."""
+    """Queue documents for the background reader, which extracts their text."""
     statement = "INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?"
     db.executemany(statement, [(doc,) for doc in docs])
 
 
 def documents_failed_with(db: sqlite3.Connection, *problems: ExtractionProblem) -> list[int]:
-    """List the documents that have one of some problems."""
+    """List the documents whose text extraction had any of the given problems."""
     rows = db.execute("SELECT doc, problem FROM document_text WHERE problem IS NOT NULL")
     return [doc for doc, problem in rows if ExtractionProblem[problem] in problems]
 
 
 def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> DocumentText | None:
-    """Read a text, or its first `max_bytes` bytes; None if the document was not read."""
+    """Read a document's extracted text, or its first `max_bytes`. Return None if none was extracted yet."""
     row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
     if row is None:
         return None
@@ -59,7 +60,7 @@ def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> Do
 def extraction_problems(
     db: sqlite3.Connection, author: AuthorId
 ) -> list[tuple[int, ExtractionProblem, bool]]:
-    """List an author's documents that lack text, by row, newest first, with whether they have some."""
+    """List (row, problem, has some text) for an author's documents with missing text, newest first."""
     rows = db.execute(
         "SELECT doc, problem, length(text) > ? FROM document_text CROSS JOIN record ON record.rowid = doc"
         " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",

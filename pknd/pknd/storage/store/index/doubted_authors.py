@@ -1,4 +1,7 @@
-"""Authors whose sketches are not believed (see `pknd.storage.store.index.sketches`)."""
+"""Authors whose sketches the index ignores, because one sketch contradicted its text.
+
+`pknd.storage.store.index.sketches` marks them.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +14,12 @@ from pknd.storage.store.settings import DOUBTED_AUTHOR
 
 
 def is_doubted(db: sqlite3.Connection, author: AuthorId) -> bool:
+    """Tell whether the index ignores an author's sketches."""
     return bool(doubted_among(db, [author]))
 
 
 def doubted_among(db: sqlite3.Connection, authors: Collection[AuthorId]) -> frozenset[AuthorId]:
-    """Return those of the authors whose sketches are not believed."""
+    """Return those of the given authors whose sketches the index ignores."""
     authors_by_key = {DOUBTED_AUTHOR.of(author).key: author for author in authors}
     rows = select_in(db, "SELECT key FROM setting WHERE key IN", list(authors_by_key))
     return frozenset(authors_by_key[str(key)] for (key,) in rows)

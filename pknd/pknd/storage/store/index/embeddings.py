@@ -1,7 +1,8 @@
-"""Vectors of documents for search by meaning, and the queue of those that lack some (SPEC, On disk).
+"""Embedding vectors for search by meaning, and the queue of documents to embed (SPEC, On disk).
 
-Triggers fill the queue while a model is chosen, and delete vectors with their document. Those of an item's
-last version wait in `former_embedding` for the next one, and go with their record.
+Triggers fill the queue while a model is chosen, and delete vectors with their document. The vectors of an
+item's previous version wait in table `former_embedding` for the next version, and are deleted with their
+record.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _SELECT_QUEUED = (
 
 @value_class
 class QueuedDocument:
-    """A document in the queue. `has_full_text`: the index has read its text."""
+    """A document that waits to be embedded. `has_full_text` tells whether the index has read its text."""
 
     doc: int
     stage: int
@@ -39,7 +40,7 @@ def model_fingerprint(db: sqlite3.Connection) -> str | None:
 
 
 def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
-    """Delete the vectors of another model, and queue all documents for this one."""
+    """Switch the embedding model. If it differs, delete all vectors and queue all documents again."""
     if model_fingerprint(db) == fingerprint:
         return
     for table in ("embedding_model", "embedding", "former_embedding", "unembedded_document"):
@@ -50,7 +51,7 @@ def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
 
 
 def count_queued(db: sqlite3.Connection) -> int:
-    """Count the queue, and the texts that will enter it once the index has read them."""
+    """Count the queued documents, and those that will be queued once the index has read their text."""
     [count] = db.execute(
         "SELECT (SELECT count(*) FROM unembedded_document) + count(*) FROM unread_document"
         " WHERE doc NOT IN (SELECT doc FROM unembedded_document)"
@@ -71,7 +72,10 @@ def next_queued(db: sqlite3.Connection, limit: int) -> list[QueuedDocument]:
 
 
 def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument, bytes, bytes]]) -> None:
-    """Store vectors and sentences, except for documents that have changed meanwhile."""
+    """Store (document, vectors, sentences) and advance the queue.
+
+    Documents that have changed meanwhile are skipped.
+    """
     for queued, vectors, sentences in embedded:
         row = db.execute(f"{_SELECT_QUEUED} WHERE doc = ?", (queued.doc,)).fetchone()
         if row is None or QueuedDocument(*row) != queued:
@@ -104,6 +108,7 @@ def vectors_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, bytes
 
 
 def sentences_of(db: sqlite3.Connection, doc: int) -> bytes:
+    """Return the encoded data of a document's embedded sentences, or empty bytes."""
     row = db.execute("SELECT sentences FROM embedding WHERE doc = ?", (doc,)).fetchone()
     return b"" if row is None else bytes(row[0])
 

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import Cid
 
 
 def queue_link_check(db: sqlite3.Connection, file: Cid) -> None:
-    """Have a file's links checked. An attachment counts as unlinked until its first check."""
+    """Queue a file for a check whether any item links to it. An attachment counts as unlinked until then."""
     db.execute(
         "INSERT INTO file_use (item, is_unlinked)"
         " VALUES (?1, NOT EXISTS (SELECT 1 FROM item_state WHERE item = ?1 AND NOT attached))"
@@ -23,11 +23,15 @@ def is_unlinked(db: sqlite3.Connection, file: Cid) -> bool:
 
 
 def stale_files(db: sqlite3.Connection, limit: int) -> list[Cid]:
+    """List the files whose links must be checked again."""
     return [file for (file,) in db.execute("SELECT item FROM file_use WHERE is_stale LIMIT ?", (limit,))]
 
 
 def put_link_check(db: sqlite3.Connection, file: Cid, keys: Collection[bytes], *, unlinked: bool) -> None:
-    """Store the result of a check. It holds until an item in `keys` changes, or a link to a key is added."""
+    """Store the result of checking whether any item links to a file.
+
+    The result is valid until an item in `keys` changes, or a link to one of the keys is added.
+    """
     db.execute("UPDATE file_use SET is_unlinked = ?, is_stale = 0 WHERE item = ?", (unlinked, file))
     db.execute("DELETE FROM file_use_key WHERE item = ?", (file,))
     db.executemany("INSERT INTO file_use_key VALUES (?, ?)", [(key, file) for key in {file, *keys}])

@@ -32,8 +32,9 @@ _BLOCK_SEARCH_COST = 8
 class PostingList:
     """A stem's postings, including those of removed documents.
 
-    `recent_parts` has entries and length codes. `postings_read` counts entries read from runs. Rare
-    colliding name and comment postings of other stems count only in `len` and `public_count`.
+    `recent_parts` has the entries and length codes that are in memory, and `spans` locates the rest in the
+    runs. `postings_read` counts the entries read from runs. Name and comment postings of other stems rarely
+    collide with this key, and then count only in `len` and `public_count`.
     """
 
     db: sqlite3.Connection
@@ -57,7 +58,7 @@ class PostingList:
         )
 
     def text_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
-        """Yield all entries and length codes."""
+        """Yield the entries and length codes of the text postings, without comment and name postings."""
         for entries, codes in self.all_postings():
             end = first_comment_index(entries)
             yield entries[:end], codes[:end]
@@ -75,7 +76,7 @@ class PostingList:
             yield entries[begin:], codes[begin:]
 
     def text_entries(self) -> Iterator[Uint32Array]:
-        """Yield all entries without length codes."""
+        """Yield the entries of the text postings, without their length codes."""
         for entries, _ in self.recent_parts:
             yield entries[: first_comment_index(entries)]
         for span in self.spans:
@@ -83,7 +84,7 @@ class PostingList:
             yield entries[: first_comment_index(entries)]
 
     def all_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
-        """Yield the entries and length codes of all kinds."""
+        """Yield the entries and length codes of text, comment and name postings together."""
         yield from self.recent_parts
         for span in self.spans:
             self.postings_read += span.end - span.start

@@ -33,17 +33,17 @@ CLASS_MASK = 3
 _NAME_FLAG = 1 << 31
 _COMMENT_FLAG = 1 << 30
 MAX_DOCUMENT = (_COMMENT_FLAG >> _DOC_SHIFT) - 1
-"""Documents are rows of records; an entry has room for 134,217,727."""
+"""Highest document number that fits in an entry, 134,217,727. Document numbers are rowids of records."""
 _NAME_KEY_MASK = 0x5A5A5A
 """An arbitrary mask that separates name postings from the long lists of the same words in texts."""
 _COMMENT_KEY_MASK = 0x3C3C3C
-"""The same for comments."""
+"""An arbitrary mask that separates comment postings from the lists of the same words in texts."""
 _LITTLE_ENDIAN_UINT32 = np.dtype("<u4")
 
 
 @value_class
 class IndexedTerms:
-    """A document's frequency classes by stem, length in stems, visibility and name stems."""
+    """The terms of one document to index: frequency class by stem, length in stems, and name stems."""
 
     doc: int
     classes: Mapping[int, int]
@@ -54,7 +54,7 @@ class IndexedTerms:
 
 @value_class
 class Postings:
-    """Parallel arrays, in ascending order of (stem, document)."""
+    """Postings as parallel arrays, in ascending order of (stem, document)."""
 
     stems: Uint32Array
     entries: Uint32Array
@@ -73,7 +73,7 @@ class Postings:
 
 @value_class
 class SketchedDocument:
-    """A document that is found by a decoded sketch and a few `extra_stems` stems, which count once each."""
+    """A document that is indexed by its decoded sketch and a few `extra_stems`, which count once each."""
 
     doc: int
     length: int
@@ -82,9 +82,9 @@ class SketchedDocument:
 
 
 def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: Entries) -> Postings:
-    """Build postings for documents in the order of their sketches, skipping None.
+    """Build postings for documents that are given in the order of their sketches, skipping None.
 
-    Raises ValueError above MAX_DOCUMENT.
+    Raises ValueError for a document number above `MAX_DOCUMENT`.
     """
     base_entries = np.array(
         [
@@ -123,14 +123,14 @@ def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: 
 
 
 def _base_entry(doc: int, *, public: bool) -> int:
-    """Return the bits that a document's entries share."""
+    """Return the bits that all entries of a document share: its number and its public flag."""
     if not 0 <= doc <= MAX_DOCUMENT:
         raise ValueError(f"document {doc} is beyond what postings can name")
     return doc << _DOC_SHIFT | (_PUBLIC_FLAG if public else 0)
 
 
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
-    """Build the documents' postings. Raises ValueError above MAX_DOCUMENT."""
+    """Build the documents' postings. Raises ValueError for a document number above `MAX_DOCUMENT`."""
     stems: list[int] = []
     classes: list[int] = []
     # Two values per document, for text and names.
@@ -155,7 +155,7 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
-    """Build comment postings, which have no classes. Raises ValueError above MAX_DOCUMENT."""
+    """Build comment postings, which have no frequency classes. Raises ValueError above `MAX_DOCUMENT`."""
     sizes = [len(comment.classes) for comment in comments]
     stems = np.array([comment_key(stem) for comment in comments for stem in comment.classes], np.uint32)
     entries = np.array(

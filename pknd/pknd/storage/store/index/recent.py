@@ -29,11 +29,11 @@ MAX_SMALL_ROWS = 8
 _SMALL_ROW_POSTINGS = 16 * 1024
 """A larger row is not written again until it goes into a run."""
 MAX_POSTINGS = 128 * 1024
-"""Most recent postings. These are about 2,000 documents, searched in under a millisecond."""
+"""Limit on the recent postings. These are about 2,000 documents, searched in under a millisecond."""
 
 
 def put_postings(db: sqlite3.Connection, postings: Postings) -> None:
-    """Keep sorted postings."""
+    """Store sorted postings. Merge small rows, or turn all rows into a run, when there are enough."""
     if len(postings) >= MAX_POSTINGS:
         write_run(db, postings, level=0)
         return
@@ -58,7 +58,7 @@ def read_all(db: sqlite3.Connection) -> list[Postings]:
 def find_postings(
     parts: Sequence[Postings], stems: Sequence[int]
 ) -> dict[int, list[tuple[Uint32Array, LengthCodes]]]:
-    """Find the entries and length codes that some stems have in rows of `read_all`."""
+    """Map each of the given stems to its entries and length codes in `parts`, as `read_all` returns them."""
     parts_by_stem: dict[int, list[tuple[Uint32Array, LengthCodes]]] = {}
     # With numbers of another type numpy would convert all stems first.
     bounds = np.array([(stem, stem + 1) for stem in stems], np.uint32)
@@ -76,12 +76,13 @@ def drop_documents(db: sqlite3.Connection, docs: set[int]) -> None:
 
 
 def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array) -> int:
-    """Delete the postings named by parallel arrays, and count those that were here."""
+    """Delete the (stem, document) pairs given as parallel arrays, and return how many were deleted."""
     dropped_keys = pack_pairs(stems, docs)
     return _filter_rows(db, lambda postings: ~match_pairs(postings, dropped_keys, docs))
 
 
 def _filter_rows(db: sqlite3.Connection, make_keep_mask: Callable[[Postings], NDArray[np.bool_]]) -> int:
+    """Rewrite the rows with only the postings that the mask keeps, and return how many were dropped."""
     dropped = 0
     for rowid, postings in list(_read_rows(db)):
         keep_mask = make_keep_mask(postings)
@@ -98,7 +99,7 @@ def _read_rows(db: sqlite3.Connection) -> Iterator[tuple[int, Postings]]:
 
 
 def _pop_rows(db: sqlite3.Connection, *, below: float) -> Postings:
-    """Delete the rows with fewer postings than `below`, and return these."""
+    """Delete the rows with fewer postings than `below`, and return their merged postings."""
     rows = db.execute("DELETE FROM recent_posting WHERE count < ? RETURNING stems, entries, codes", (below,))
     return merge_postings(
         Postings(uint32s_from_blob(stems), uint32s_from_blob(entries), codes_from_blob(codes))

@@ -20,7 +20,7 @@ from pknd.storage.store.index.posting_lists import PostingList
 from pknd.storage.store.index.postings import LengthCodes, Postings, Uint32Array, documents_of, postings_of
 
 _MAX_SMALL_VIEW_DOCS = 500
-"""Up to this number, reading their word lists is quicker than checking the words of the whole index."""
+"""Up to this many documents, reading their word lists is quicker than checking the index's words."""
 _WORDS_PER_BATCH = 64
 
 
@@ -32,7 +32,10 @@ class SubstitutePostings(NamedTuple):
 
 
 class DocumentSubset(NamedTuple):
-    """A mask by document number that ends in False, and the total length and languages of its documents."""
+    """A set of documents, with their total length and their languages.
+
+    `mask` is indexed by document number. It ends in False, which stands for all higher numbers.
+    """
 
     mask: NDArray[np.bool_]
     length: int
@@ -51,7 +54,10 @@ def subset_of(db: sqlite3.Connection, docs: Collection[int]) -> DocumentSubset:
 
 
 class RestrictedIndex(IndexReader):
-    """Every posting, count, word and language comes from the subset. Limits apply after that."""
+    """A view of the index with only the documents of a subset.
+
+    Every posting, count, word and language comes from the subset. Limits apply after that.
+    """
 
     def __init__(self, db: sqlite3.Connection, subset: DocumentSubset) -> None:
         super().__init__(db)
@@ -120,10 +126,10 @@ class RestrictedIndex(IndexReader):
 
 
 class Exclusion(NamedTuple):
-    """The index without some public documents.
+    """The public documents that a `ReducedIndex` leaves out.
 
-    `mask` ends in True, and is False for those alone. `documents` and `length` are their totals.
-    `languages` are those of the rest.
+    `mask` ends in True, and is False only for the excluded documents. `documents` and `length` are the totals
+    of the excluded documents. `languages` are the languages of the remaining documents.
     """
 
     mask: NDArray[np.bool_]
@@ -133,7 +139,10 @@ class Exclusion(NamedTuple):
 
 
 class ReducedIndex(IndexReader):
-    """The user's index as it would be without some documents. Unlike a `RestrictedIndex` it has comments."""
+    """A view of the user's index without the excluded documents.
+
+    Unlike a `RestrictedIndex` it has comments.
+    """
 
     def __init__(self, db: sqlite3.Connection, exclusion: Exclusion) -> None:
         super().__init__(db)
@@ -163,7 +172,7 @@ class ReducedIndex(IndexReader):
         return docs[self._exclusion.mask.take(docs, mode="clip")]
 
     def completions(self, prefix: str) -> list[str]:
-        # The words of other documents match nothing here. They only must not take all places.
+        # Words of excluded documents match nothing here. Filter them only if they could crowd out others.
         words = super().completions(prefix)
         if len(words) < vocabulary.MAX_COMPLETIONS:
             return words
@@ -175,7 +184,7 @@ class ReducedIndex(IndexReader):
 
 
 class ExtendedIndex(IndexReader):
-    """The whole index, in which a prefix has at least the words that it has in a `get_core` of it."""
+    """A view of the whole index whose prefix completions include all those of a smaller core view."""
 
     def __init__(self, db: sqlite3.Connection, get_core: Callable[[], IndexReader]) -> None:
         super().__init__(db)
@@ -189,7 +198,7 @@ class ExtendedIndex(IndexReader):
 
 
 def _recount_in_view(index: IndexReader, stems: Uint32Array, counts: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Correct the stored counts of some stems by the lists of a view."""
+    """Replace the stored document counts of the stems with their counts in a view of the index."""
     counted_stems = stems[counts > 0].tolist()
     index.prefetch(counted_stems)
     counts[counts > 0] = [len(index.posting_list(stem)) for stem in counted_stems]

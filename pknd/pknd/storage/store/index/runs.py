@@ -34,7 +34,7 @@ from pknd.storage.store.index.postings import (
 CHUNK_POSTINGS = 8192
 """Postings per chunk, unless one stem has more. These 40 KiB bound the cost of a rare word."""
 FAN_IN = 4
-"""Runs of one level that merge into one of the next."""
+"""Number of runs of one level that are merged into one run of the next level."""
 MERGE_STEP_POSTINGS = 256 * 1024
 """Postings merged per transaction, in tens of milliseconds."""
 _MAX_STEM = 1 << 24
@@ -157,7 +157,7 @@ def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
 
 
 def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array) -> None:
-    """Delete the postings named by parallel arrays, reading only their chunks."""
+    """Delete the (stem, document) pairs given as parallel arrays, reading only the chunks of these stems."""
     dropped_keys, sorted_stems = pack_pairs(stems, docs), np.sort(stems)
     for chunk in _select_chunks(db, "1", ()):
         position = int(np.searchsorted(sorted_stems, chunk.first_stem))
@@ -167,7 +167,10 @@ def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array)
 
 
 def match_pairs(postings: Postings, keys: NDArray[np.uint64], docs: Uint32Array) -> NDArray[np.bool_]:
-    """Mark the postings with one of some `pack_pairs` these documents."""
+    """Return a mask of the postings whose (stem, document) pair is in `keys`.
+
+    `keys` comes from `pack_pairs`, and `docs` has the documents of these pairs.
+    """
     # The documents of a batch lie close together, so few postings need the look-up.
     posting_docs = postings.docs
     mask: NDArray[np.bool_] = (posting_docs >= docs.min()) & (posting_docs <= docs.max())
@@ -189,7 +192,7 @@ def _new_run(db: sqlite3.Connection, level: int) -> int:
 
 
 def _active_merge(db: sqlite3.Connection) -> tuple[int, int] | None:
-    """Return the lowest merging level and its target run."""
+    """Return the level and the target run of the lowest merge in progress, or None."""
     row = db.execute(
         "SELECT level, target FROM posting_run WHERE target IS NOT NULL ORDER BY level LIMIT 1"
     ).fetchone()

@@ -37,14 +37,14 @@ _LOOKUP_COST = 8
 _CHECK_COST = 2
 """Cost of checking whether a document is a candidate."""
 _FIXED_COST = 8192
-"""Fixed cost of either step."""
+"""Fixed cost of a lookup or a check, in accumulated postings."""
 _ROUNDING_MARGIN = 1e-9
 """Relative margin for rounding errors in the bounds."""
 
 
 @value_class
 class _TermMatches:
-    """A term's distinct documents, each with class and length code packed in one number."""
+    """A term's distinct documents. `class_codes` packs each one's frequency class and length code."""
 
     docs: Uint32Array
     class_codes: NDArray[np.intp]
@@ -72,9 +72,9 @@ class _Candidates:
         return _Candidates(self.docs[mask], self.codes[mask], self.scores[mask])
 
     def prune_to_top(self, limit: int, max_gain: float) -> _Candidates | None:
-        """Return those that can reach the top `limit` by gaining at most `max_gain`.
+        """Return the candidates that can reach the top `limit` by gaining at most `max_gain`.
 
-        Return None if other documents could too.
+        Return None if documents that are not candidates could reach the top too.
         """
         high_scores = self.scores[self.scores > max_gain]
         if len(high_scores) < limit:
@@ -161,7 +161,7 @@ class RankedMatches:
         ]
 
     def _top_documents(self, limit: int) -> list[tuple[int, float]]:
-        """Return up to `limit` best documents in order, plus ties with the last."""
+        """Return the best `limit` documents in order, plus any that tie with the last."""
         candidates = self._collect_candidates(limit)
         for position in range(self._terms_added, len(self._plan)):
             candidates = self._add_term_by_lookup(candidates, position)
@@ -170,7 +170,7 @@ class RankedMatches:
         return _sort_top(candidates, limit)
 
     def _collect_candidates(self, limit: int) -> _Candidates:
-        """Accumulate terms until the rest cannot bring a new document to the top."""
+        """Accumulate terms until the remaining ones cannot bring a new document to the top."""
         while self._terms_added < len(self._plan):
             remaining_postings, scored_count = (
                 self._remaining_postings[self._terms_added],
@@ -224,7 +224,7 @@ class RankedMatches:
         return replace(candidates, scores=scores)
 
     def _score_name_matches(self) -> None:
-        """Start from the scores of name matches (`pkn_protocol.search.name_postings.name_score`)."""
+        """Score the matches in titles and tags first (`pkn_protocol.search.names.name_score`)."""
         terms = self._query.terms
         words_by_stems = {terms[position].stems: terms[position].word for position in naming_terms(terms)}
         plan = [term for term in self._plan if term.stems in words_by_stems]
@@ -254,7 +254,7 @@ class RankedMatches:
         self._scored_codes.append((class_codes & _CODE_MASK).astype(np.uint8))
 
     def _find_name_matches(self, stems: frozenset[int]) -> _TermMatches:
-        """Find the documents with a word in their name."""
+        """Find the documents that have any of the stems in their title or tags."""
         lists = [posting_list for stem in stems if (posting_list := self._index.posting_list(name_key(stem)))]
         return _merge_matches(
             [part for posting_list in lists for part in posting_list.name_postings()],
@@ -306,7 +306,7 @@ class RankedMatches:
 def _merge_matches(
     parts: Sequence[tuple[Uint32Array, LengthCodes]], *, is_distinct: bool = False
 ) -> _TermMatches:
-    """Return the postings' distinct documents. `is_distinct` promises no duplicates."""
+    """Merge postings into one match for each document. `is_distinct` promises no duplicates."""
     parts = [part for part in parts if len(part[0])]
     if not parts:
         return _TermMatches(np.zeros(0, np.uint32), np.zeros(0, np.intp))
@@ -324,7 +324,10 @@ def _merge_matches(
 
 
 def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[str]) -> list[_TermMatches]:
-    """Keep only names that match all terms of a word in a script without spaces."""
+    """Keep only the name matches that have all terms of their word.
+
+    A word has several terms in a script without spaces.
+    """
     filtered = []
     for matches, word in zip(term_matches, words, strict=True):
         others = [
@@ -347,7 +350,7 @@ def _kth_largest(scores: Scores, k: int) -> float:
 
 
 def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
-    """Sort the best `limit`, plus ties with the last."""
+    """Return the best `limit` candidates in order, plus any that tie with the last."""
     docs, scores = candidates.docs, candidates.scores
     [indices] = (scores >= _kth_largest(scores, limit)).nonzero()
     docs, scores = docs[indices], scores[indices]

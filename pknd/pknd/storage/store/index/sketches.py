@@ -1,4 +1,4 @@
-"""Distrust of all sketches by an author, once one contradicts its text."""
+"""Marking an author as doubted. The index ignores all their sketches once one contradicts its text."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _DOCUMENTS_PER_BATCH = 500
 
 
 def doubt_author(db: sqlite3.Connection, author: AuthorId, evidence: Cid) -> bool:
-    """Doubt all sketches of an author because of the item `evidence`, and return whether that is new.
+    """Ignore all sketches of an author because of the item `evidence`. Return False if already doubted.
 
     From now on the author's items are found by titles and tags alone.
     """

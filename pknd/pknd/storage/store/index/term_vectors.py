@@ -1,4 +1,4 @@
-"""Term vectors and passages of the whole texts in the index. Triggers delete them with their document."""
+"""Term vectors and passages of the fully indexed texts. Triggers delete them with their document."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _SELECT_WORD_HASHES = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT
 
 
 def put_texts(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
-    """Keep the vectors and the passages of texts, given by document, and make their headings count."""
+    """Store the term vectors and passages of (document, record, text), and index the texts' headings."""
     full_texts = {
         # A bookmark is searched together with its web page, so the passages of its note do not fit.
         doc: replace(text, passages=None, headings={}) if has_page(record) else text
@@ -76,23 +76,23 @@ def vector_and_passages(
 def documents_missing_phrases(
     db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]
 ) -> set[int]:
-    """Pick the documents that surely lack one of some phrases, which are given by their word hashes."""
+    """Return those of `docs` that certainly lack at least one phrase. A phrase is given as word hashes."""
     rows = db.execute(_SELECT_WORD_HASHES, (json.dumps(docs),))
     # Python finds bytes several times as fast as SQLite's instr.
     return {doc for doc, words in rows if not all(map(words.__contains__, phrases))}
 
 
 def documents_with_phrase(db: sqlite3.Connection, docs: Sequence[int], hashes: bytes) -> list[int]:
-    """Pick the documents that have some word hashes in a row."""
+    """Return those of `docs` that have the given word hashes in a row."""
     return [doc for doc, words in db.execute(_SELECT_WORD_HASHES, (json.dumps(docs),)) if hashes in words]
 
 
 def newest_with_hashes(
     db: sqlite3.Connection, hashes: bytes, langs: Sequence[str], is_eligible: Callable[[int], bool] = bool
 ) -> list[int]:
-    """Go through the newest texts in some languages for word hashes in a row.
+    """Scan the newest texts in the given languages, and list those that have the word hashes in a row.
 
-    `is_eligible` picks documents.
+    Documents that fail `is_eligible` are skipped. The scan is limited in bytes and in results.
     """
     statement = (
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
@@ -112,7 +112,7 @@ def newest_with_hashes(
 def documents_with_stem_sequence(
     db: sqlite3.Connection, docs: Sequence[int], stems: Sequence[int], *, limit: int
 ) -> list[int]:
-    """Pick the newest of some documents in which nothing but stop words stands between the stems."""
+    """Return the newest of `docs` that have the stems in a row, with only stop words between them."""
     rows = db.execute(
         "SELECT doc FROM term_vector WHERE doc IN (SELECT value FROM json_each(?)) AND instr(stems, ?)"
         " ORDER BY doc DESC LIMIT ?",

@@ -21,11 +21,14 @@ from pknd.storage.store.rows import insert_rows
 MAX_COMPLETIONS = 200
 """A prefix expands to this many of its most frequent words."""
 _MAX_SCANNED_LISTS = 10_000
-"""Newest uncounted lists that are scanned to expand a prefix."""
+"""Limit on the uncounted word lists that are scanned to expand a prefix, newest first."""
 _MAX_UNCOUNTED_LISTS = 100
-"""Scanning so many lists costs less than writing all over the table after each new note."""
+"""Word lists that may stay uncounted.
+
+Scanning this many lists costs less than writing all over the table after each new note.
+"""
 _CHARS_PER_STEP = 200_000
-"""Of lists in one step."""
+"""Characters of word lists that are counted in one step."""
 _LISTS_PER_BATCH = 64
 _UNCOUNTED_LISTS = "uncounted_words CROSS JOIN document_words USING (doc)"
 
@@ -46,7 +49,7 @@ def is_count_due(db: sqlite3.Connection) -> bool:
 
 
 def count_oldest_lists(db: sqlite3.Connection) -> None:
-    """Count the oldest lists into the sorted table."""
+    """Add the oldest uncounted word lists to the sorted table of word counts."""
     counts: Counter[str] = Counter()
     last_doc, chars = -1, 0
     with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS} ORDER BY doc")) as lists:  # noqa: S608
@@ -63,13 +66,13 @@ def count_oldest_lists(db: sqlite3.Connection) -> None:
 
 
 def has_substring(db: sqlite3.Connection, doc: int, substrings: Iterable[str]) -> bool:
-    """Tell whether any of some strings is within a word of a document's list."""
+    """Tell whether a word in a document's word list contains any of the substrings."""
     row = db.execute("SELECT CAST(words AS BLOB) FROM document_words WHERE doc = ?", (doc,)).fetchone()
     return row is not None and any(map(row[0].__contains__, map(str.encode, substrings)))
 
 
 def has_word(db: sqlite3.Connection, docs: Uint32Array, word: str) -> bool:
-    """Tell whether the list of any of some documents has a word."""
+    """Tell whether any of the documents has the word in its word list."""
     query = (
         "SELECT 1 FROM json_each(?) CROSS JOIN document_words ON doc = value"
         " WHERE instr(words || x'0a', x'0a' || ? || x'0a') LIMIT 1"
@@ -81,13 +84,13 @@ def has_word(db: sqlite3.Connection, docs: Uint32Array, word: str) -> bool:
 
 
 def read_word_lists(db: sqlite3.Connection, docs: Sequence[int]) -> str:
-    """Join the lists of some documents. Each word stands between line feeds."""
+    """Return the documents' word lists as one string, with each word between line feeds."""
     query = "SELECT group_concat(words, '') FROM json_each(?) CROSS JOIN document_words ON doc = value"
     return f"{db.execute(query, (json.dumps(docs),)).fetchone()[0] or ''}\n"
 
 
 def completions_in(words: str, prefix: str) -> list[str]:
-    """List the most frequent words with a prefix among `read_word_lists`."""
+    """List the most frequent words with a prefix in a string from `read_word_lists`."""
     listed_prefix = listed_form(prefix)
     completions = sorted(
         listed_prefix + rest.partition("\n")[0] for rest in words.split(f"\n{listed_prefix}")[1:]
@@ -96,7 +99,7 @@ def completions_in(words: str, prefix: str) -> list[str]:
 
 
 def long_words(db: sqlite3.Connection, min_chars: int) -> str:
-    """Return all words of some length, each between line feeds."""
+    """Return all words with at least `min_chars` characters as one string, each between line feeds."""
     [counted] = db.execute(
         "SELECT group_concat(word, x'0a') FROM word WHERE length(word) >= ?", (min_chars,)
     ).fetchone()
@@ -115,7 +118,7 @@ def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
 def words_beginning_with(
     db: sqlite3.Connection, prefix: str, limit: int | None = MAX_COMPLETIONS
 ) -> list[str]:
-    """List the words with a prefix that most documents have."""
+    """List the words that begin with a prefix, those that occur in the most documents first."""
     listed_prefix = listed_form(prefix)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
@@ -142,6 +145,7 @@ def _build_word_list(record: Record, words: str) -> str:
 
 
 def _name_words(record: Record) -> set[str]:
+    """Return the words of an item's title, tags and file name."""
     item = record.body
     return (
         listed_words(" ".join((item.title, *item.tags, item.name or ""))) if isinstance(item, Item) else set()

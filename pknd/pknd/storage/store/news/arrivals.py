@@ -16,7 +16,7 @@ IS_MERGED_BY_JOIN = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.head AND later.is_join)"
 )
-"""SQL for the versions that a current join has merged. A join is no news, so they stay news."""
+"""SQL condition for the versions that a current join has merged. A join is not news, so they stay news."""
 
 
 def queue_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
@@ -32,10 +32,9 @@ def last_arrival_seq(db: sqlite3.Connection) -> int:
 
 @value_class
 class QueuedArrival:
-    """An arrival with its record's columns.
+    """A queued item or comment that is not yet checked for news, with its record's columns.
 
-    `is_later_version` marks a later version, `is_cutting` a cutting, and `has_mentions` a record that
-    mentions people.
+    `is_head` is also true for a version that a current join has merged.
     """
 
     seq: int
@@ -52,7 +51,7 @@ class QueuedArrival:
     has_mentions: bool = False
     is_join: bool = False
     is_text: bool = False
-    """The record came earlier, and the index has now read its words."""
+    """Whether the record arrived earlier, and is queued again because the index has now read its text."""
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[QueuedArrival]:
@@ -71,5 +70,5 @@ def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Queu
 
 
 def delete_arrivals(db: sqlite3.Connection, last_seq: int) -> None:
-    """Drop the checked arrivals through `last_seq`."""
+    """Delete the checked arrivals, up to and including `last_seq`."""
     db.execute("DELETE FROM arrival WHERE seq <= ?", (last_seq,))

@@ -1,4 +1,7 @@
-"""Items that saved searches have seen without all their words. Triggers queue them again with these."""
+"""Items that were matched against saved searches before their full text was indexed.
+
+Triggers queue them again when their text is indexed.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from typing import NamedTuple
 
 
 class AwaitedText(NamedTuple):
-    """The number of an item's first arrival, and those of the saved searches that it has matched."""
+    """An item that awaits its text: its first arrival's number, and the saved searches it has matched."""
 
     seq: int
     watches: Sequence[int] = ()
@@ -21,14 +24,17 @@ def awaited_text(db: sqlite3.Connection, rowid: int) -> AwaitedText | None:
 
 
 def requeue_for_matching(db: sqlite3.Connection, rowid: int) -> None:
-    """Queue an item that has lost words. No trigger does so if it has none left."""
+    """Queue an item that has lost words for matching again. No trigger does so if it has no words left."""
     db.execute(
         "INSERT INTO arrival (record, is_text) SELECT record, 1 FROM awaited_text WHERE record = ?", (rowid,)
     )
 
 
 def record_matches(db: sqlite3.Connection, arrival_seq: int, state: AwaitedText, *, is_final: bool) -> None:
-    """Keep what a queued arrival matches, and withdraw the matches that its text has refuted."""
+    """Store which saved searches a queued arrival matches, and withdraw matches that its text has refuted.
+
+    With `is_final` the item no longer awaits its text.
+    """
     row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival_seq,)).fetchone()
     if row is None:
         return

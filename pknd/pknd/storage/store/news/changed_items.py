@@ -12,7 +12,7 @@ def last_change_seq(db: sqlite3.Connection) -> int:
 
 
 def changed_since(db: sqlite3.Connection, seq: int) -> set[Cid] | None:
-    """List the items that changed after a number from `last_change_seq`. None means that any may have."""
+    """Return the items that changed after a number from `last_change_seq`, or None if any item may have."""
     rows = db.execute("SELECT seq, item FROM news_change WHERE seq > ? ORDER BY seq", (seq,)).fetchall()
     items = {item for _, item in rows}
     return None if None in items or (rows and rows[0][0] != seq + 1) else items

@@ -17,7 +17,7 @@ _IS_UNREPORTED = (
 def embedded_questions(
     db: sqlite3.Connection, after_seq: int, *, since: int, limit: int
 ) -> list[StoredRecord]:
-    """List the newest questions from the time `since` (ms) on whose vectors have a `seq` above `after_seq`.
+    """List the newest questions since the time `since` (ms) that were embedded after `after_seq`.
 
     Edited questions are left out, and so are those that are personal news already or were seen.
     """
@@ -31,7 +31,7 @@ def embedded_questions(
 
 
 def make_question_news(db: sqlite3.Connection, question: Cid) -> None:
-    """Give a question the reason `question`, unless it was deleted or seen meanwhile."""
+    """Add a question to the news with the reason `question`, unless it was deleted or seen meanwhile."""
     row = db.execute(f"SELECT rowid FROM record WHERE id = ? AND {_IS_UNREPORTED}", (question,)).fetchone()  # noqa: S608
     if row is None:
         return

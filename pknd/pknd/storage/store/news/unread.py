@@ -1,4 +1,7 @@
-"""Unseen news, their history, and the time of the last look (SPEC, On disk; Search, News)."""
+"""Storage of unseen news, of the history of seen news, and of the time when the user last saw them.
+
+See SPEC, On disk; Search, News.
+"""
 
 from __future__ import annotations
 
@@ -36,20 +39,23 @@ from pknd.storage.store.rows import insert_from_values, select_in, slice_into_ba
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
 
 MAX_NEWS = 10_000
-"""Most unseen news kept. The oldest are dropped: watched changes late, and other personal ones last."""
+"""Limit on the stored unseen news.
+
+The oldest are dropped first: ordinary news, then watched changes, and other personal news last.
+"""
 MAX_SEEN_NEWS = 1_000
-"""Personal news in the history, and as many others."""
+"""Limit on the personal news in the history. The same limit applies separately to all other news."""
 _ITEMS_PER_BATCH = 500
 _VERSIONS_WITH_NEWS = 20
-"""So many versions of an item keep their entries, since a join or a removal can show them again."""
+"""Latest versions of an item that keep their news entries, since a join or removal can show them again."""
 _WATCHED_REASON = "watched"
-"""The stored reason of a change that the user watches. It is told as a `version` or a `comment`."""
+"""The stored reason of a change that the user watches. It is reported as a `version` or a `comment`."""
 _IS_PERSONAL = "coalesce(reason, '') IN ({})".format(
     ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_REASON}))
 )
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _IN_AUDIENCE = "coalesce(? = coalesce(record.audience, 'public'), 1)"
-"""SQL for records of one audience, or of any if the value is NULL."""
+"""SQL condition for records of one audience, or of any audience if the parameter is NULL."""
 _FEED_NUMBER = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # Published items are news while their author is trusted. Personal news stay while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
@@ -81,7 +87,7 @@ _IS_ERASED = (
     "EXISTS (SELECT 1 FROM news AS too"  # noqa: S608
     f" WHERE too.about = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
 )
-# An event is news while it is true. An erasure stands for the trash that goes with it.
+# An event is news only while it still holds. An erasure also covers the move to the trash that goes with it.
 _EVENT_HOLDS = (
     f"CASE news.event WHEN '{LATE}' THEN {_ITEM_EXISTS} WHEN '{ERASED}' THEN {_ITEM_EXISTS}"
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
@@ -103,10 +109,11 @@ _IS_REPORTED = (
 
 @value_class
 class FoundNews:
-    """An arrival that is news. Without a `reason` it only matches the numbered `watches`.
+    """An arrival that counts as news. Without a `reason` it only matches the saved searches in `watches`.
 
-    `covered_rows` are the rows of versions that it tells of, and that need no entry of their own. `actor`
-    caused the `event`. `since` is as in the table.
+    `covered_rows` are the rows of versions that it also reports, so they need no entry of their own. `actor`
+    caused the `event`. `since` is the number of a watched page's version before its unread edits, or 0 for a
+    new page.
     """
 
     seq: int
@@ -122,7 +129,7 @@ class FoundNews:
 
 @value_class
 class NewsEntry:
-    """News with its record's row. In the history, `seen_at` is when it was read (ms)."""
+    """A piece of news with its record's row. In the history, `seen_at` is when the user read it (ms)."""
 
     piece: NewsPiece
     rowid: int
@@ -133,7 +140,7 @@ class NewsEntry:
 
 
 def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_seq: int) -> None:
-    """Store the news found through arrival `last_seq`, and drop those arrivals."""
+    """Store the news found in the arrivals up to `last_seq`, and remove those arrivals from the queue."""
     # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_from_values(
         db,
@@ -183,7 +190,7 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
 
 
 def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
-    """Drop the entries of long replaced versions, which are never shown, from the items of new entries."""
+    """Drop the entries of long-replaced versions, which are never shown, from the items with new entries."""
     rows = select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs)
     db.executemany(
         "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published') AND event IS NULL"
@@ -195,7 +202,7 @@ def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> N
 
 
 def _coalesce_edits(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
-    """Let the latest entry of a watched page's current text stand for all its unread edits."""
+    """Merge the entries of a watched page's unread edits into the latest entry of its current text."""
     items = list(select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs))
     db.executemany(
         "UPDATE news SET since = (SELECT min(since) FROM news WHERE about = ?1)"
@@ -212,7 +219,7 @@ def _coalesce_edits(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
 
 
 def _drop_superseded_events(db: sqlite3.Connection, seq: int, events: Sequence[str]) -> None:
-    """Let an event replace the unseen ones of its sort about the same item."""
+    """Delete the earlier unseen `events` about the same item as the news entry `seq`, which replaces them."""
     db.execute(
         f"DELETE FROM news WHERE event IN ({', '.join('?' * len(events))}) AND seq < ?"  # noqa: S608
         " AND about = (SELECT about FROM news WHERE seq = ?)",
@@ -260,7 +267,7 @@ def _reported_reason(reason: str | None, remark: str) -> Reason:
 
 
 def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> float:
-    """Find when news next expire, or stop lying in the future. That may be never."""
+    """Return the next time (ms) at which news expire or stop being dated in the future, or infinity."""
     condition, item_values = _item_clause(item)
     times = db.execute(
         "SELECT min(iif(expires > ?, expires, NULL)), min(iif(time - ? > ?, time - ?, NULL))"  # noqa: S608
@@ -277,7 +284,7 @@ def _item_clause(item: Cid | None) -> tuple[str, tuple[Cid, ...]]:
 
 
 def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) -> list[NewsEntry]:
-    """List the history, the latest first. An entry stays when its record is edited."""
+    """List the history of seen news, the latest first. An entry stays when its record is edited."""
     clause, values = _visible_item_clause(now)
     rows = db.execute(
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
@@ -314,7 +321,11 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
 
 
 def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
-    """Tell whether one of these records was read, or was here at the last look and is not unread."""
+    """Tell whether the user has seen any of the records.
+
+    A record counts as seen if it is in the history, or if it arrived before news were last marked as seen and
+    is not unread.
+    """
 
     def is_in(table: str, stored: StoredRecord) -> bool:
         return bool(db.execute(f"SELECT 1 FROM {table} WHERE record = ?", (stored.rowid,)).fetchone())  # noqa: S608
@@ -327,7 +338,7 @@ def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
 
 
 def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
-    """Count the `unseen_news` news at `now` (ms)."""
+    """Count the unseen news at `now` (ms). Feed entries that an earlier `mark_seen` counted are left out."""
     clause, values = _visibility_clause(now)
     [count] = db.execute(
         "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
@@ -338,10 +349,10 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 
 
 def _visibility_clause(now: int) -> tuple[str, list[object]]:
-    """Build SQL for visible items and remarks on them."""
+    """Build the SQL condition, with its parameters, for news about visible items and remarks on them."""
     item_clause, values = filter_clauses(ItemFilter(now=now))
     on_item, more_values = _visible_item_clause(now)
-    # A mention is told once, so it must outlast its version.
+    # A mention is reported only once, so its entry must outlast its version.
     other_news = (
         f"({_IS_REMARK} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN}) AND record.shown AND {on_item}"
     )
@@ -399,9 +410,10 @@ def mark_seen(
     audience: str | None = None,
     entries: Sequence[Cid] | None = None,
 ) -> None:
-    """Mark news through `last_seq` as seen, except hidden ones dated in the future.
+    """Mark the news up to `last_seq` as seen, except those that are hidden because of a future date.
 
-    If `entries` are given, the other entries of feeds were only counted. They stay unread.
+    `entries` lists the feed entries that the user was shown. If it is given, the user saw only a count of the
+    other feed entries, so those stay unread.
     """
     counted_seq = ENTRIES_COUNTED.get(db) or 0
     if entries is not None and audience in (None, "private"):

@@ -22,7 +22,10 @@ _MAX_TIME_MS = 2**48
 
 @value_class
 class WatchTarget:
-    """An item, or else a folder of a tree. `tree` is a circle's audience or a person's did:key."""
+    """The item or folder that is watched.
+
+    A folder is a `path` in a `tree`, which is a circle's audience or a person's did:key.
+    """
 
     item: Cid | None = None
     tree: str = ""
@@ -30,15 +33,16 @@ class WatchTarget:
 
     @property
     def key(self) -> str:
-        """A digest, since the user's machines keep the key of an ended watch."""
+        """The key of the watch. It is a digest, since the user's devices keep it after the watch ends."""
         return blake2b(encode(_target_fields(self)), digest_size=_KEY_BYTES).hexdigest()
 
 
 @value_class
 class WatchedRow:
-    """`created_at` is in ms. `former_key` is the key of the folder before it moved.
+    """A stored watch on a page or folder.
 
-    `is_local`: it was made here.
+    `created_at` is in ms. `former_key` is the key of the folder before it moved. `is_local` tells whether the
+    watch was created on this device.
     """
 
     target: WatchTarget
@@ -79,7 +83,7 @@ def encode_watch(row: WatchedRow) -> bytes:
 
 
 def decode_watch(encoded: bytes) -> WatchedRow:
-    """Read a watch, or raise ValueError."""
+    """Decode a stored watch, or raise ValueError."""
     fields = Fields(decode(encoded, most_bytes=limits.RECORD_BYTES))
     target = WatchTarget(fields.optional_record("item"))
     if target.item is None:

@@ -1,4 +1,4 @@
-"""Saved questions, matched against arrivals (SPEC, On disk; Search, Standing queries)."""
+"""Saved searches, which are matched against arrivals (SPEC, On disk; Search, Standing queries)."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from pknd.storage.store.news.arrivals import last_arrival_seq
 
 @value_class
 class SavedWatch:
-    """A saved question for arrivals later than `after`.
+    """A saved search, which is matched against the arrivals with a number above `after`.
 
-    `query` is as typed. The filter fields were resolved when it was saved. Times are in ms.
+    `query` is as the user typed it. The filter fields were resolved when it was saved, and `made` is the time
+    of that. Times are in ms. The field names are the columns of table `watch`.
     """
 
     name: str
@@ -42,7 +43,7 @@ _COLUMNS = ", ".join(_COLUMN_NAMES)
 
 
 def saved_watches(db: sqlite3.Connection) -> list[SavedWatch]:
-    """List all saved questions, oldest first."""
+    """List all saved searches, oldest first."""
     return [_watch_from_row(row) for row in db.execute(f"SELECT {_COLUMNS} FROM watch ORDER BY number")]  # noqa: S608
 
 
@@ -52,15 +53,15 @@ def find_watch(db: sqlite3.Connection, name: str) -> SavedWatch | None:
 
 
 def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
-    """Save a question for future arrivals, under an unused name."""
+    """Save a search for future arrivals. Its name must be unused."""
     values = asdict(watch) | {"tags": json.dumps(watch.tags), "after": last_arrival_seq(db), "number": None}
     db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_COLUMN_NAMES)})", values)  # noqa: S608
 
 
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
-    """Remove a question and the news that only it caused."""
+    """Remove a saved search, and the news that had no other cause."""
     db.execute("DELETE FROM watch WHERE name = ?", (name,))
-    # Questions are private, so erase this one from SQLite's pages and backups too.
+    # Saved searches are private, so erase this one from SQLite's pages and backups too.
     schedule_erasure(db)
     db.execute(
         "DELETE FROM news WHERE reason IS NULL"

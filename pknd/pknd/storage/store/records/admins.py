@@ -1,4 +1,4 @@
-"""Lookup of the records that have admin right in their circle (SPEC, Pages, Erasing)."""
+"""Lookup of the records that were written with admin rights in their circle (SPEC, Pages, Erasing)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def has_admin_right(db: sqlite3.Connection, record: Record) -> bool:
 
 
 def stored_admins(db: sqlite3.Connection) -> dict[tuple[str, AuthorId], bytes | None]:
-    """Map circles with their admins to None, and with former admins to the digest of their departures."""
+    """Map each (circle, admin) to None, or for a former admin to the digest of their departure records."""
     return {
         (circle, author): departure_digest
         for circle, author, departure_digest in db.execute("SELECT * FROM admin")
@@ -34,6 +34,10 @@ def put_admin(
     departure_digest: bytes | None,
     listed_ids: set[Cid],
 ) -> None:
+    """Store a person as a circle's admin, or with `departure_digest` as a former admin.
+
+    `listed_ids` are the sealed records that keep their admin right.
+    """
     db.execute("INSERT OR REPLACE INTO admin VALUES (?, ?, ?)", (circle, person, departure_digest))
     db.execute("DELETE FROM admin_record WHERE circle = ? AND author = ?", (circle, person))
     db.executemany("INSERT INTO admin_record VALUES (?, ?, ?)", [(circle, person, cid) for cid in listed_ids])

@@ -16,11 +16,11 @@ from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
 _MAX_CHAIN_LENGTH = 16
-"""Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
+"""Limit on the headless items that are followed from an old id. Peers can make chains of any length."""
 
 
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
-    """Note the earlier items that some versions name, each with its row."""
+    """Index the earlier items that each (row, version) says it replaces."""
     if rows := [(old, row) for row, item in items for old in item.was]:
         insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
         for old, _ in rows:
@@ -28,14 +28,18 @@ def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, It
 
 
 def replacement_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
-    """Find the item that an id means now. An item with a current version stays where it is."""
+    """Return the item that has replaced an old item, or None.
+
+    An item with a current version has not moved.
+    """
     successors = successor_items(db, old)
     return successors[0] if successors and not has_head(db, old) else None
 
 
 def replacement_or_trashed(db: sqlite3.Connection, old: Cid) -> Cid | None:
-    """Like `replacement_of`, but also find an item that lies in the trash, so that it does not seem
-    erased.
+    """Return the item that has replaced an old item, even if it is now in the trash.
+
+    Unlike with `replacement_of`, a trashed item then does not seem erased.
     """
     successors, visited = _follow_moves(db, old)
     if not successors and visited[1:]:
@@ -45,12 +49,12 @@ def replacement_or_trashed(db: sqlite3.Connection, old: Cid) -> Cid | None:
 
 
 def current_item_id(db: sqlite3.Connection, item: Cid) -> Cid:
-    """Follow an item's moves, also into the trash."""
+    """Return the id that an item has after all its audience changes, even if it is now in the trash."""
     return replacement_or_trashed(db, item) or item
 
 
 def current_item_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
-    """Map ids to their `current_item_id`. Few are named by a later item, and one query finds those."""
+    """Map each id to its `current_item_id`. One query first finds the few ids that may have moved."""
     unchanged = {item: item for item in items}
     query = "SELECT column1 FROM found WHERE EXISTS (SELECT 1 FROM moved WHERE old = column1)"
     return unchanged | {
@@ -60,7 +64,10 @@ def current_item_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, 
 
 
 def replacement_in_range(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
-    """Find the replacement of the one item in a range of ids. A retracted version stands for its item."""
+    """Return the replacement of the item whose id is in a range, or None unless there is exactly one.
+
+    The id of a retracted version counts for its item.
+    """
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
         " CROSS JOIN retracted USING (retraction) WHERE id BETWEEN ?1 AND ?2",
@@ -71,12 +78,15 @@ def replacement_in_range(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid
 
 
 def successor_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
-    """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
+    """List the current items that replace an old item, newest first.
+
+    Only claims by the old item's owner, or by an admin of its circle, count.
+    """
     return _follow_moves(db, old)[0]
 
 
 def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
-    """Follow an item's moves. Return the current items, and the passed ones from `old` on."""
+    """Follow an item's moves. Return the current successors, and the headless items visited from `old` on."""
     successors, visited = list[Cid](), [old]
     for earlier in islice(visited, _MAX_CHAIN_LENGTH):
         claims = db.execute(
@@ -87,7 +97,7 @@ def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid
         owner = _find_owner(db, earlier) if claims else None
         for item, author in claims:
             if item not in visited and (author == owner or _is_admin_of(db, earlier, author)):
-                # An admin's claim on a still earlier item may not count, so the items between lead on.
+                # An admin's claim on a still earlier item may be invalid, so follow the items in between.
                 (successors if has_head(db, item) else visited).append(item)
         if successors:
             break
@@ -101,7 +111,7 @@ def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
-    """List the ids that lead to an item, also while it lies in the trash."""
+    """List the old ids that an item has replaced, also while it is in the trash."""
     rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows_sql('?1')})", (item,))  # noqa: S608
     return [old for (old,) in rows.fetchall() if replacement_or_trashed(db, old) == item]
 
@@ -120,7 +130,7 @@ def redirect_notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
-    """List the notices that may have missed an edit of this machine."""
+    """List the redirect notices that may have missed an edit made on this device."""
     return [
         cid
         for (cid,) in db.execute("SELECT id FROM unchecked_notice CROSS JOIN record ON record.rowid = record")
@@ -152,7 +162,7 @@ def is_withdrawn(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def first_stored_version(db: sqlite3.Connection, new: Cid) -> Cid:
-    """Find the earliest held version of an item that took another's place."""
+    """Return the earliest stored version of an item that has replaced another item."""
     [version] = db.execute(
         "SELECT id FROM record CROSS JOIN moved ON moved.record = record.rowid"
         " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
@@ -162,7 +172,7 @@ def first_stored_version(db: sqlite3.Connection, new: Cid) -> Cid:
 
 
 def restore_source_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
-    """Give an item's files back to a version of the earlier item. They count as changed."""
+    """Point an item's source files back at a version of the earlier item. They then count as changed."""
     db.execute(
         "UPDATE source SET item = ?, record = ?, digest = x'' WHERE item = ?",
         (version.item_id, version.id, item),
@@ -181,7 +191,7 @@ def _is_admin_of(db: sqlite3.Connection, item: Cid, person: bytes) -> bool:
 
 
 def _find_owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find the owner of an item, whose `was` counts for it."""
+    """Find an old item's owner, whose claim to have replaced the item (`was`) is valid."""
     proven = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
         " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"

@@ -1,4 +1,4 @@
-"""Batched `ingest`, with a fraction of the statements.
+"""Ingestion of many records at once, with far fewer SQL statements than `ingest` needs.
 
 Nearly all records are first versions that nothing refers to yet. Those are checked and inserted together. All
 others go through `ingest`.
@@ -25,7 +25,7 @@ from pknd.storage.store.rows import select_in
 
 @value_class
 class IncomingRecord:
-    """A verified record, with the `inner` record if it is sealed.
+    """A verified record to ingest, with its `inner` record if it is sealed.
 
     `text` has all stems of the item's text, if available. `complete` means that the same transaction stores
     its blocks.
@@ -38,7 +38,7 @@ class IncomingRecord:
 
     @property
     def cited_record(self) -> Record:
-        """The record that people cite."""
+        """The record whose id people refer to: the inner one if the record is sealed."""
         return self.record if self.inner is None else self.inner
 
 
@@ -76,7 +76,7 @@ def ingest_many(
 
 
 def _needs_item_state(arrival: IncomingRecord) -> bool:
-    """Tell whether a record may act on an item's state. Versions and comments leave it stale until then."""
+    """Tell whether a record may need its item's state to be up to date. Versions and comments do not."""
     return not arrival.cited_record.is_item and arrival.cited_record.kind != "comment"
 
 
@@ -103,7 +103,7 @@ def _ingest_single(
 
 
 class _NewItemBatch:
-    """Consecutive first versions of items."""
+    """A batch of consecutive first versions of items, which are checked and inserted together."""
 
     def __init__(
         self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], now: int, near: Collection[AuthorId]
@@ -115,7 +115,7 @@ class _NewItemBatch:
         self._facts = RefusalCache(db)
         self._former_members = {author for author, _ in former_members(db)}
         self._next_rowid = next_rowid(db)
-        # Ids that are held, referenced, retracted, or earlier in this run.
+        # Ids that are stored, referenced, retracted, or earlier in this batch.
         self._known_ids = self._read_known_ids()
 
     def ingest_all(self) -> list[IngestOutcome]:

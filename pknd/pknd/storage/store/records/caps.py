@@ -1,6 +1,6 @@
-"""Caps on the records that no floor removes (SPEC, Trust, Caps).
+"""Size caps on the records that raising an author's floor never deletes (SPEC, Trust, Caps).
 
-Deleting such a record could undo a removal. So held ones stay, and those beyond a cap are not stored.
+Deleting such a record could undo a removal. So stored records stay, and records beyond a cap are refused.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _BYTES_BY_CAP_CLASS = {
 
 
 class CapCheck:
-    """One transaction's check of caps. `exceeding_authors` has the authors of rejected records."""
+    """Check of authors' size caps within one transaction. `exceeding_authors` had a record refused."""
 
     def __init__(self, db: sqlite3.Connection, caps_of: Callable[[AuthorId], Caps | None]) -> None:
         self.exceeding_authors: set[AuthorId] = set()
@@ -82,7 +82,7 @@ class CapCheck:
         return record.kind if record.is_standing or isinstance(record.body, Grant) else "work"
 
     def _is_exception(self, record: Record, kind: str, *, in_reserve: bool) -> bool:
-        """Tell whether a record beyond its cap takes back something that is held."""
+        """Tell whether a record may exceed its cap because it retracts or withdraws something stored."""
         body, author = record.body, record.author
         if not record.understood:
             return False
@@ -101,6 +101,7 @@ class CapCheck:
         return in_reserve and isinstance(body, Vouch) and not body.vouched
 
     def _claim_exception(self, author: AuthorId, target: bytes | None) -> bool:
+        """Use up an author's one exception for a target, and tell whether it was still unused."""
         is_new = (author, target) not in self._used_exceptions
         self._used_exceptions.add((author, target))
         return is_new

@@ -1,4 +1,4 @@
-"""The quota of named circles: floors for their largest authors, until there is room (SPEC, Trust)."""
+"""The disk quota of named circles, enforced by raising their largest authors' floors (SPEC, Trust)."""
 
 from __future__ import annotations
 
@@ -13,13 +13,18 @@ from pknd.storage.store.records.retention import database_bytes, trim_to_quota
 from pknd.storage.store.settings import SPARE_BYTES_AT_FLOOR
 
 _LIFT_DIVISOR = 10
-"""A floor is lifted when circles have gained this part of their room. Less would soon be cut again."""
+"""A floor is lifted once the circles have gained their room divided by this number.
+
+After a smaller gain the records would soon be cut again.
+"""
 
 
 @value_class
 class CircleQuota:
-    """`circles` has the authors of each; `personal_quotas` the quotas that some have within the horizon as
-    well.
+    """The disk quota that the records of all named circles share.
+
+    `circles` has each circle's authors. `personal_quotas` has the further quotas of those authors who are
+    also within the horizon.
     """
 
     circles: Collection[frozenset[AuthorId]]
@@ -43,7 +48,7 @@ class CircleQuota:
                 SPARE_BYTES_AT_FLOOR.of(author).put(db, spare)
 
     def liftable_authors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
-        """Find those of some authors whose floor rose when there was clearly less room."""
+        """Return those of the authors whose floor was raised when there was clearly less room than now."""
         spare_by_author = {
             author: SPARE_BYTES_AT_FLOOR.of(author).get(db) for author in all_floors(db) if author in authors
         }
@@ -57,7 +62,7 @@ class CircleQuota:
         ]
 
     def lift_floors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
-        """Take away the floors that are `liftable_authors`."""
+        """Remove the floors of the `liftable_authors`."""
         for author in self.liftable_authors(db, authors):
             db.execute("DELETE FROM floor WHERE author = ?", (author,))
             SPARE_BYTES_AT_FLOOR.of(author).remove(db)

@@ -1,4 +1,4 @@
-"""Counts and pages of an item's comments and backlinks. Only a page's records are decoded."""
+"""Paged lists and counts of an item's comments and backlinks. Only the requested page is decoded."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ _FROM_REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind
 
 
 def marked_replies(db: sqlite3.Connection, item: Cid, comment: Cid) -> list[Record]:
-    """List the replies to a comment that have a mark."""
+    """List the replies to a comment that have a `mark`, such as "resolved" or "reopened"."""
     query = f"SELECT {COLUMNS} {_FROM_REPLIES} AND subject = :id AND mark NOT NULL"
     return [stored_from_row(row).record for row in db.execute(query, {"item": item, "id": comment})]
 
 
 def is_version_of_item(db: sqlite3.Connection, item: Cid, cid: Cid) -> bool:
-    """Tell whether an id is that of a version of an item, held or replaced by a held one."""
+    """Tell whether `cid` is a version of an item, either stored or replaced by a stored version."""
     query = (
         "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
         f" WHERE old = ?2 AND +item = ?1 AND +kind IN ({ITEM_KIND_LIST})"
@@ -44,7 +44,10 @@ def is_version_of_item(db: sqlite3.Connection, item: Cid, cid: Cid) -> bool:
 
 
 def backlink_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
-    """Map the shown items that link to an item by its id to their rows: near authors first, newest first."""
+    """Map each visible item that links to `item` by its id to the rowid of the linking version.
+
+    Known authors come first, and then the newest versions.
+    """
     query = (
         f"SELECT item, rowid FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
         f" ORDER BY {BY_KNOWN} DESC, record.time DESC"
@@ -64,7 +67,7 @@ def backlink_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
 
 
 class CommentList:
-    """The comments on an item, newest first. Those of strangers come last, so that spam hides nothing."""
+    """Reader of an item's comments, newest first. Strangers' come last, so that spam hides nothing."""
 
     def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
         self._db = db
@@ -74,6 +77,7 @@ class CommentList:
         return self._count("1")
 
     def read_page(self, skip: int, limit: int) -> list[StoredRecord]:
+        """List up to `limit` comments, leaving out the first `skip`."""
         order_and_limit = "ORDER BY time DESC, id DESC LIMIT :most OFFSET :skip"
         comments = list(
             self._select("record_comment", f"{BY_KNOWN} {order_and_limit}", most=limit, skip=skip)
@@ -86,7 +90,7 @@ class CommentList:
         return comments
 
     def position_of(self, comment: StoredRecord) -> int:
-        """Count the comments that are listed before one."""
+        """Count the comments that are listed before `comment`."""
         is_newer = "(time, id) > (:time, :id)"
         query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
         [is_known] = self._db.execute(query, (comment.rowid,)).fetchone()
@@ -101,7 +105,7 @@ class CommentList:
         return list(self._select(None, f"rowid IN ({rowids_query})", id=cid))
 
     def list_since(self, time: int, limit: int) -> list[StoredRecord]:
-        """List comments from a time on, oldest first."""
+        """List the comments written at or after `time`, oldest first."""
         condition = "time >= :time ORDER BY time, id LIMIT :most"
         return list(self._select("record_comment", condition, time=time, most=limit))
 
@@ -115,7 +119,7 @@ class CommentList:
         return list(self._select("record_about", condition, id=comment, most=limit))
 
     def with_quotes(self, limit: int) -> list[StoredRecord]:
-        """List known people's newest comments that have a quote, but none that is plainly resolved."""
+        """List known people's newest comments that quote a passage, except clearly resolved ones."""
         version_ids = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
         has_marked_reply = (
             f"EXISTS (SELECT 1 {_FROM_REPLIES} AND subject IN ({version_ids}) AND "

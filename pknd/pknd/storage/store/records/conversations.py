@@ -1,4 +1,4 @@
-"""Reading the facts that the rules in `pkn_protocol.questions` take (SPEC, Questions)."""
+"""Database queries for the facts that the rules in `pkn_protocol.questions` need (SPEC, Questions)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ _SELECT_COMMENTS = (
 
 
 def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record] = ()) -> Side:
-    """Read a question or referral. Of strangers' public comments it has only those in `extra_comments`."""
+    """Read a question or referral with its comments.
+
+    Strangers' public comments are left out, except those in `extra_comments`.
+    """
     state = state_of(db, item)
     current = current_version(db, item)
     rows = [
@@ -74,7 +77,7 @@ def read_referrals(db: sqlite3.Connection, question: Side, me: AuthorId) -> tupl
 
 
 def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQuestion:
-    """Read a question with all that its go-between's duties depend on."""
+    """Read a question with the user's referrals of it, and all that the user needs to relay its answers."""
     question = read_side(db, item)
     referrals = read_referrals(db, question, me)
     sides = (question, *(referral.side for referral in referrals))
@@ -93,7 +96,7 @@ def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Ca
 
 
 def copied_originals(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
-    """Collect the names of the comments that a go-between has copied."""
+    """Return the ids of the original comments that a go-between has copied to any of the sides."""
     copies = (record for side in sides for record in side.comments if record.author == carrier)
     return set(filter(None, map(original_of, copies)))
 
@@ -104,7 +107,7 @@ def question_of(version: Record) -> Cid | None:
 
 
 def enclosing_comment(db: sqlite3.Connection, note: Cid, author: AuthorId | None = None) -> Record | None:
-    """Find the comment that encloses a note. Anybody can name it, so its `author` is given where known."""
+    """Find the comment that encloses a note. Any author can claim to, so pass `author` if it is known."""
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE brings = ?1"
         " UNION SELECT record FROM named_id WHERE named = ?1)"
@@ -123,7 +126,7 @@ def enclosing_comment(db: sqlite3.Connection, note: Cid, author: AuthorId | None
 
 
 def kept_notes(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[StoredRecord]:
-    """List the notes that an asker has kept of an enclosure, the oldest first. Some may be in the trash."""
+    """List the copies that an asker has kept of an enclosed note, oldest first. Some may be in the trash."""
     items = (item for item in _derived_items(db, note, "note") if owner_of(db, item) == asker)
     notes = (stored for item in items if not has_ended(db, item) and (stored := current_version(db, item)))
     return [
@@ -147,7 +150,10 @@ def is_deleted(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def has_ended(db: sqlite3.Connection, item: Cid, version: Cid | None = None) -> bool:
-    """Tell whether an item, or a version of it, was taken from its readers for good. The trash is not."""
+    """Tell whether an item, or one version of it, was permanently taken from its readers.
+
+    Moving an item to the trash does not end it.
+    """
     is_dropped = version is not None and version in dropped_versions(db, item)
     return is_dropped or is_deleted(db, item) or replacement_of(db, item) is not None
 
@@ -162,6 +168,7 @@ def _derived_items(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
 
 
 def _is_copy_forbidden(db: sqlite3.Connection, original: Cid, me: AuthorId) -> bool:
+    """Tell whether a comment must not be copied again, because a person has deleted its copy."""
     query = (
         "SELECT 1 FROM named_id CROSS JOIN record ON record.rowid = named_id.record"
         " WHERE named = ? AND +kind = 'retraction' AND +author = ?"

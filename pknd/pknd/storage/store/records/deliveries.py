@@ -1,4 +1,6 @@
-"""The user's sealed writing and deletions that no other person is known to have (SPEC, Keeping, Receipts).
+"""Tracking of the user's sealed records and deletions that no other person is known to have yet.
+
+See SPEC, Keeping, Receipts.
 
 A row is written with its record, and deleted with the first receipt. So the table is mostly empty.
 """
@@ -20,7 +22,7 @@ from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
 _MAX_PACKED_BYTES = 1024 * 1024
-"""A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
+"""A larger payload is stored outside the mailbox's packs, so a pack's receipt does not cover it."""
 PUBLIC_AUDIENCE = "public"
 DELETION_KINDS = ("retraction", "drop")
 """The only public records that wait for a receipt."""
@@ -31,14 +33,18 @@ _BY_SEALED_ID = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = 
 
 
 class DeliveryStage(IntEnum):
+    """The furthest place that a record without a receipt is known to have reached."""
+
     UNKNOWN = 0
-    """Another device of the user wrote it, and has said nothing of it. No face shows it."""
+    """Another device of the user wrote the record, and has not reported on it. No front end shows it."""
     LOCAL = 1
     OWN_DEVICES = 2
     MAILBOX = 3
 
 
 class PendingDelivery(NamedTuple):
+    """A record that waits for a receipt. `is_content` marks a current version or a comment."""
+
     sealed_id: Cid
     row: int
     stage: int
@@ -46,6 +52,8 @@ class PendingDelivery(NamedTuple):
 
 
 class UndeliveredCounts(NamedTuple):
+    """The numbers of undelivered records of one audience at one stage, by kind."""
+
     audience: str
     stage: int
     pages: int
@@ -56,7 +64,7 @@ class UndeliveredCounts(NamedTuple):
 
 
 def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
-    """Note those of some new records, each with its row, that the user wrote for other people."""
+    """Start tracking those of the new (row, record) pairs that the user wrote for other people."""
     db.executemany(
         "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
         " FROM setting WHERE key = ? AND value = ?",
@@ -70,7 +78,10 @@ def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Recor
 
 
 def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
-    """Note this device's deletion of writing, before it takes effect. pknd also retracts its own records."""
+    """Start tracking this device's public deletion of an item or comment, before it takes effect.
+
+    Other retractions are ignored, since pknd also retracts records of its own.
+    """
     if record.by == DEVICE.get(db):
         kinds = db.execute(
             "SELECT DISTINCT kind FROM record WHERE id = ?1 OR item = ?1", (record.item,)
@@ -80,7 +91,7 @@ def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> N
 
 
 def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
-    """Note that another person has these records with their contents. Their earlier versions go too."""
+    """Record that another person has these records with their contents. Also stop tracking old versions."""
     db.executemany(f"DELETE FROM undelivered WHERE {_BY_SEALED_ID}", [(cid,) for cid in sealed_ids])  # noqa: S608
     db.execute(
         f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"
@@ -88,7 +99,10 @@ def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
 
 
 def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
-    """Note that another person has taken these records from the mailbox. A large file waits for `copies`."""
+    """Record that another person has taken these records from the mailbox.
+
+    A large file still waits for a `copies` record.
+    """
     large_file_query = (
         f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_BY_SEALED_ID}"  # noqa: S608
     )
@@ -100,7 +114,7 @@ def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -
 
 
 def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
-    """Take another member's `copies` as a receipt for those files."""
+    """Treat another member's `copies` record as a receipt for the files that it says are stored."""
     if record.kind == COPIES and record.understood:
         db.executemany(
             "DELETE FROM undelivered"
@@ -118,7 +132,7 @@ def mark_on_own_devices(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> No
 
 
 def mark_in_mailbox(db: sqlite3.Connection, sealed_ids: Iterable[Cid], *, is_posted: bool = True) -> None:
-    """Note that records lie in the mailbox with their contents, or no longer."""
+    """Record that these records are in the mailbox with their contents, or that they no longer are."""
     if is_posted:
         _change_stage(db, sealed_ids, (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES), DeliveryStage.MAILBOX)
     else:
@@ -192,13 +206,13 @@ def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Deliver
 
 
 def delivery_stages(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
-    """List (id, kind, audience, stage) of those versions and comments that wait."""
+    """List (id, kind, audience, stage) for those of the versions and comments that wait for a receipt."""
     query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
     return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
 
 
 def comment_stages(db: sqlite3.Connection, times: Collection[int]) -> list[tuple[int, str, int]]:
-    """List (time, audience, stage) of the user's comments of those times that wait."""
+    """List (time, audience, stage) for the user's comments of the given times that wait for a receipt."""
     return db.execute(
         "SELECT time, audience, stage FROM record INDEXED BY record_kind"  # noqa: S608
         " CROSS JOIN undelivered ON record = record.rowid WHERE stage AND kind = 'comment'"
@@ -218,7 +232,7 @@ def linked_files(db: sqlite3.Connection, version: Cid) -> list[Cid]:
 
 
 def last_blocks(db: sqlite3.Connection, row: int, limit: int) -> list[Cid]:
-    """List the blocks of a record's payload; of a long one those that a download gets last."""
+    """List up to `limit` blocks of a record's payload, choosing those that a download gets last."""
     rows = db.execute(
         "SELECT cid FROM block_use JOIN block USING (cid) WHERE record = ? ORDER BY block.rowid DESC LIMIT ?",
         (row, limit),
@@ -227,7 +241,10 @@ def last_blocks(db: sqlite3.Connection, row: int, limit: int) -> list[Cid]:
 
 
 class ReceiptState(NamedTuple):
-    """A sealed record that is here with its content. `stage` is None unless it waits for a receipt."""
+    """The state of a sealed record that is stored with its content, for answering a receipt request.
+
+    `stage` is None unless the record waits for a receipt.
+    """
 
     scope: bytes
     is_current: bool
@@ -235,6 +252,7 @@ class ReceiptState(NamedTuple):
 
 
 def receipt_state_of(db: sqlite3.Connection, sealed_id: Cid, author: bytes) -> ReceiptState | None:
+    """Return the state of an author's sealed record, or None unless it is stored with its content."""
     row = db.execute(
         f"SELECT sealed.scope, {_IS_CURRENT}, stage FROM record AS sealed"  # noqa: S608
         " JOIN record ON record.rowid = sealed.inner LEFT JOIN payload ON payload.record = record.rowid"

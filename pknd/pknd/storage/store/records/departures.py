@@ -1,4 +1,7 @@
-"""Effect of a departure on records that are held: unlisted ones lose their effect, listed ones gain it."""
+"""The effect of a member's departure on their stored records.
+
+Records that the departure does not list lose their effect, and listed records gain it.
+"""
 
 from __future__ import annotations
 
@@ -38,10 +41,12 @@ def apply_departure(
     complete: bool = False,
     earlier_epochs: Collection[bytes] | None = None,
 ) -> bool:
-    """Note a former member or reader with their lists. Return whether refused records may come again.
+    """Record that a person has left a circle or become a reader, and withhold their unlisted records.
 
-    `complete`: no further list is expected.
-    `earlier_epochs`: the person is a reader, and was none yet in these epochs.
+    Return whether records that were refused earlier may now be received again.
+
+    `complete` means that no further part of the departure is expected. `earlier_epochs` means that the person
+    is now a reader, and has the epochs from before that role.
     """
     _clear_departure(db, circle, person)
     since = 0 if complete else listed_from(parts)
@@ -65,7 +70,7 @@ def apply_departure(
 def withhold_unlisted(
     db: sqlite3.Connection, circle: str, person: AuthorId, spared_epochs: Collection[bytes] = ()
 ) -> list[StoredRecord]:
-    """Withhold a person's records that no departure lists, but for some epochs, and return them."""
+    """Withhold and return a person's records that no departure lists, except those in `spared_epochs`."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
         " AND rowid NOT IN (SELECT inner FROM listed_record CROSS JOIN record USING (id)"
@@ -82,7 +87,7 @@ def withhold_unlisted(
 
 
 def reinstate_writer(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
-    """Note that a former member or reader is a writer again."""
+    """Record that a former member or reader is a writer again, and release their withheld records."""
     _clear_departure(db, circle, person)
     _release_withheld(db, person)
 
@@ -94,7 +99,10 @@ def apply_admin(
     departure_digest: bytes | None,
     listed_ids: set[Cid],
 ) -> bool:
-    """Note a present or former admin, and let their records act. Tell whether a drop lacks the right now."""
+    """Store a current or former admin, and apply their records again.
+
+    Return whether any of their drops now lacks admin rights.
+    """
     put_admin(db, circle, person, departure_digest, listed_ids)
     rows = db.execute(
         "SELECT kind, record.item, iif(kind = 'drop', block, NULL) FROM record"  # noqa: S608
@@ -112,7 +120,7 @@ def apply_admin(
 
 
 def ids_with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> set[Cid]:
-    """Find the ids of a person's sealed records that have admin right now."""
+    """Return the ids of a person's sealed records that currently count as written with admin rights."""
     rows = db.execute(
         "SELECT id FROM admin_record WHERE circle = ?1 AND author = ?2 UNION ALL SELECT outside.id FROM admin"
         " CROSS JOIN record ON record.author = admin.author AND record.audience = circle"

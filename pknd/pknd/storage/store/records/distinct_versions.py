@@ -1,10 +1,13 @@
-"""SQL for an item's distinct versions, which stand for all others. `version_list` keeps them."""
+"""SQL for an item's distinct versions, which stand in for all its other versions in queries.
+
+The module `version_list` maintains them.
+"""
 
 from __future__ import annotations
 
 
 def distinct_rows_sql(item_sql: str) -> str:
-    """Build SQL that selects the rows of the distinct versions of the item that an expression gives."""
+    """Build a SELECT of the rowids of an item's distinct versions. `item_sql` is an expression for its id."""
     return (
         f"SELECT version.record FROM version WHERE version.item = {item_sql} AND is_distinct"  # noqa: S608
         f" UNION ALL SELECT root.rowid FROM record AS root WHERE root.id = {item_sql} AND "
@@ -13,5 +16,5 @@ def distinct_rows_sql(item_sql: str) -> str:
 
 
 def distinct_records_sql(item_sql: str) -> str:
-    """Build SQL for these versions as the table `record`. Further conditions follow with AND."""
+    """Build a FROM and WHERE part with an item's distinct versions as `record`. Add conditions with AND."""
     return f"record NOT INDEXED WHERE record.rowid IN ({distinct_rows_sql(item_sql)})"

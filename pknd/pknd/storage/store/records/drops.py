@@ -38,20 +38,23 @@ from pknd.storage.store.settings import OWNER
 
 
 def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> list[Drop]:
-    """Read an item's drops that have effect, oldest first. `by_admins` keeps those with admin right."""
+    """Read an item's effective drops, oldest first. `by_admins` keeps only those with admin rights."""
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY +time, +id"
     records = (decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
     return [read_drop(record) for record in records if not by_admins or has_admin_right(db, record)]
 
 
 def is_level_proven(db: sqlite3.Connection, state: ItemState) -> bool:
-    """Tell whether an admin's drop states the item's level. Any writer can state one in a version."""
+    """Tell whether an admin's drop confirms the item's erasure level.
+
+    Any writer can claim a level in a version.
+    """
     drops = drops_of(db, state.item, by_admins=True) if state.level else ()
     return any(drop.cleaned == state.level for drop in drops)
 
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
-    """Delete the records that a stored `drop` names, as far as it may."""
+    """Delete the records that a stored `drop` lists, as far as its author has the right to."""
     item, parsed = drop.item_id, read_drop(drop)
     targets = [
         stored
@@ -82,9 +85,9 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
         ]
         remember_erased_records(db, drop, rows)
     if parsed.about is not None:
-        # Otherwise the file would come again as a new item.
+        # Otherwise the source file would be imported again as a new item.
         db.executemany(
-            # The file's names include its title, which may be the very words that go.
+            # The file's names include its title, which may contain the very words that are erased.
             "UPDATE source SET record = ?, names = (SELECT nullif(json_group_array(value), '[]')"
             " FROM json_each(names) WHERE value IS NOT ?) WHERE item = ? AND record = ?",
             [
@@ -102,7 +105,10 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
 
 
 def find_forbidding_drop(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """Find the drop that forbids a version, a remark or hidden comments. A first version proves its owner."""
+    """Find the drop that forbids storing a version, a remark or hidden comments, and return its id.
+
+    If the record is a first version, it also proves the owner that the drop claims.
+    """
     if record.kind == HIDDEN:
         ids: tuple[Cid | None, ...] = (about_of(record),)
     else:
@@ -147,7 +153,10 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
 
 
 def _deletes_part(drop: Record, part: Record) -> bool:
-    """Tell whether a drop of a version takes its recognised words along. A circle's are any writer's."""
+    """Tell whether a version's drop also deletes a part of its recognised text.
+
+    In a circle, any writer's drop does.
+    """
     return drop.audience == part.audience and (
         drop.author == part.author or bool(name_in(part.audience or ""))
     )
@@ -156,7 +165,10 @@ def _deletes_part(drop: Record, part: Record) -> bool:
 def _collect_orphaned_parts(
     db: sqlite3.Connection, drop: Record, deleted_versions: Collection[Cid]
 ) -> list[int]:
-    """Find the rows of the recognised words whose version goes with a drop, or has gone."""
+    """Return the rows of recognised text whose version a drop deletes, or has deleted.
+
+    The user's own parts are also added to table `dropped_part`, unless the drop ends the item.
+    """
     absent = tuple(cid for cid in drop.replaces if cid in deleted_versions or get_record(db, cid) is None)
     parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _deletes_part(drop, part)}
     # Nothing is left of an ended item in any release that knows of its end.
@@ -188,7 +200,7 @@ def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
 
 
 def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:
-    """Return the ids that the drops of an item name, and that are not held."""
+    """Return the ids that an item's drops list, and that are not stored."""
     rows = db.execute(
         "SELECT old FROM record CROSS JOIN replaced ON replaced.record = record.rowid"
         " WHERE item = ? AND kind = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = old)",

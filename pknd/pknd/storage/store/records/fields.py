@@ -1,4 +1,4 @@
-"""Copies of the fields of records that queries need. No query searches a record's bytes.
+"""Columns that copy the record fields that queries need, so that no query searches a record's bytes.
 
 A new column needs a migration that requests the recomputation `fields`.
 """
@@ -29,7 +29,7 @@ _RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 class RecordFields(NamedTuple):
-    """Columns of the table `record`."""
+    """The columns of table `record` that are copied from a record's fields."""
 
     signer: bytes
     subject: bytes | None = None
@@ -51,7 +51,7 @@ class RecordFields(NamedTuple):
     feed_url: str | None = None
     is_enclosure: bool = False
     brings: bytes | None = None
-    """The note that a comment brings to its last reader: no invitation, and none that is to be passed on."""
+    """The note that a comment delivers to its final reader. Invitations and notes to pass on do not count."""
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)
@@ -95,7 +95,7 @@ def fields_of(record: Record) -> RecordFields:
 
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
-    """Note the `NAMED_IDS` of records, each with its row."""
+    """Index the ids that each (row, record) refers to; see `NAMED_IDS`."""
     if rows := [(row, named) for row, record in records for named in _named_ids(record)]:
         insert_rows(db, "INSERT INTO named_id (record, named)", 2, rows, suffix="ON CONFLICT DO NOTHING")
 

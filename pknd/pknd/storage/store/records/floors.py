@@ -1,4 +1,4 @@
-"""Floors, the (time, id) below which an author's records are evicted and unwanted.
+"""Floors: for each author, the (time, id) below which records are evicted and no longer requested.
 
 A floor only rises and everything below it is deleted together, so periods get no holes.
 """
@@ -43,7 +43,10 @@ def is_below_floor(db: sqlite3.Connection, record: Record) -> bool:
 
 @contextmanager
 def without_floors(db: sqlite3.Connection, authors: Collection[AuthorId]) -> Iterator[None]:
-    """Let a part of a transaction store records below some floors. Sums leave those out."""
+    """Remove the authors' floors for the duration of the block, so that older records can be stored.
+
+    The sums leave such records out.
+    """
     query = "DELETE FROM floor WHERE author = ? RETURNING author, time, id"
     rows = [row for author in authors for row in db.execute(query, (author,)).fetchall()]
     yield

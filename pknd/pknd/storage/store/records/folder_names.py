@@ -1,4 +1,4 @@
-"""Spelling of a folder's name for people: "team-norms" reads "Team norms"."""
+"""Display names of folders: "team-norms" is shown as "Team norms"."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ import re
 
 _SLUG = re.compile(r"[^\W_]+(?:[-_ ][^\W_]+)*")
 _SEPARATOR = re.compile(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
-"""A hyphen stays in a date, and after one letter as in "e-mail"."""
+"""Word separators in a name. A hyphen is kept in a date, and after one letter as in "e-mail"."""
 _ABBREVIATIONS = re.compile(
     r"(adr|api|faq|kpi|nda|okr|pdf|rfc|sdk|sla|sop)s?"
     r"|ai|aws|ceo|ci|cli|crm|css|cto|eu|gdpr|hr|html|iso|pr|qa|seo|sql|sre|sso|ui|uk|usa|ux|vpn|q[1-4]"
 )
 _LEADING_ABBREVIATIONS = ("it", "us")
-"""Abbreviations only as the first word, unlike in "about-us"."""
+"""Words that are abbreviations only at the start of a name, unlike in "about-us"."""
 
 
 def readable_name(name: str) -> str:
-    """Spell a name in lower case as words. One with capitals, dots or other signs stays as it is."""
+    """Turn a lower-case slug into words. A name with capitals, dots or other signs is returned unchanged."""
     if not (name.islower() and _SLUG.fullmatch(name)):
         return name
     first, *others = map(_capitalise_abbreviation, _SEPARATOR.split(name))

@@ -1,6 +1,7 @@
 """The titles and ranks of folders (SPEC, Pages, The tree).
 
-Each record has a row, and reading picks the greatest. So a withheld or deleted record needs no undoing.
+Each record has a row, and reading picks the latest by (time, id). So a withheld or deleted record needs no
+undoing.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class FolderSetting(NamedTuple):
 
 
 def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None:
-    """Note a `place` record without an item."""
+    """Store the folder title and rank of a `place` record that has no item."""
     placement, tree = read_placement(record), record.audience or ""
     if placement.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
         db.execute(

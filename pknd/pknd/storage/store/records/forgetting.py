@@ -13,7 +13,7 @@ from pknd.storage.store.records.removal import remove_records
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
 _MAX_KEPT_DEVICES = 32
-"""Twice the devices that a person can have at a time."""
+"""Devices of one person whose removals are kept: twice as many as a person can have at a time."""
 _SELECT_DEVICES = (
     "SELECT record.rowid AS row, device FROM device JOIN record ON record.id = device.record"
     " WHERE device.author = ?1 ORDER BY row LIMIT ?2"
@@ -75,7 +75,7 @@ def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: b
 
 
 def tombstone_bytes(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Measure the rows that each author's retractions have left."""
+    """Return the size of the tombstone rows that each author's retractions have left."""
     rows = db.execute(
         "SELECT author, sum(1 + (SELECT count(*) FROM retracted_record AS deleted"
         " WHERE deleted.retraction = retracted.retraction)) FROM retracted GROUP BY author"
@@ -84,9 +84,9 @@ def tombstone_bytes(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def trim_tombstones(db: sqlite3.Connection, author: AuthorId, *, limit: int = STRANGER_RECORDS) -> None:
-    """Delete the ids of versions that an author retracted, and the marks of retractions that are not held.
+    """Delete the ids of an author's retracted versions, and the tombstones of retractions not stored.
 
-    Up to `limit` marks stay, those of items that were once here.
+    Up to `limit` tombstones stay, for items that were once stored here.
     """
     db.execute(
         "DELETE FROM retracted_record"

@@ -1,7 +1,8 @@
-"""The rule by which records of a circle's former members and readers are withheld (SPEC, Keeping; Roles).
+"""The rule that withholds records of a circle's former members and readers (SPEC, Keeping; Roles).
 
-The row of a withheld record is not `understood`. So it has no effect, and keeps its content.
-A reader has a row in `former_member` too, and a setting that tells them from a former member.
+A withheld record's row has `understood` cleared. So the record has no effect, but keeps its content. A member
+with the reader role has a row in `former_member` too, and a setting that distinguishes them from a former
+member.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from pknd.storage.store.settings import READER_TAGS
 DELETING_KINDS = ("retraction", "drop")
 """Kinds of records that name ids to be deleted, and have no text."""
 WRITING_KINDS = ITEM_KINDS.union(DELETING_KINDS, [PLACE])
-"""Kinds of records that take a writer. A retraction of a remark is the exception."""
+"""Kinds of records that need the writer role. A retraction of a remark is the exception."""
 
 
 def former_members(db: sqlite3.Connection) -> dict[tuple[AuthorId, str], bytes]:
@@ -40,7 +41,10 @@ def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int 
 def set_reader_epochs(
     db: sqlite3.Connection, circle: str, person: AuthorId, tags: Collection[bytes] | None
 ) -> None:
-    """Store a reader's epochs from before the role, or with None that the person is no reader."""
+    """Store the tags of the epochs before a person got the reader role.
+
+    None means that the person does not have that role.
+    """
     if tags is None:
         READER_TAGS.of(circle, person).remove(db)
     else:
@@ -52,7 +56,10 @@ def has_reader_role(db: sqlite3.Connection, circle: str, person: AuthorId) -> bo
 
 
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
-    """Tell whether a record must have no effect. `sealed_in` is a record around it that is not stored yet."""
+    """Tell whether a record must have no effect, because its author has left the circle or is a reader.
+
+    `sealed_in` is the sealed record that contains it, if that is not stored yet.
+    """
     is_deletion = record.kind in DELETING_KINDS
     departures = db.execute(
         "SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,)
@@ -74,7 +81,10 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
 
 
 def needs_writer_role(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a reader may not write a record. A retraction of something unknown may be of an item."""
+    """Tell whether a record needs the writer role.
+
+    A retraction of an unknown record does, since that record may be an item.
+    """
     if record.kind != "retraction":
         return record.kind in WRITING_KINDS or is_recognised_part(record)
     rows = db.execute(

@@ -1,4 +1,4 @@
-"""Lookup of the user's `hidden` records."""
+"""Lookup of the user's private `hidden` records, which hold the hidden comments of a published text."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[StoredRecord]:
-    """Find the records with the comments of one version of an item, or of one remark on it."""
+    """Find the `hidden` records that belong to one version of an item, or to one remark on it."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND +audience = 'private'"  # noqa: S608
         f" AND +author = {OWNER_SQL} AND understood AND subject = ?",
@@ -22,6 +22,6 @@ def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Stored
 
 
 def hidden_records_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[StoredRecord]:
-    """Find the records that are to be deleted with these versions or remarks."""
+    """Find the `hidden` records that must be deleted together with the versions or remarks in these rows."""
     records = [stored.record for rowid in rowids if (stored := get_by_rowid(db, rowid)) is not None]
     return [hidden for record in records for hidden in hidden_records(db, record.item_id, record.id)]

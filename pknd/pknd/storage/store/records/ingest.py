@@ -70,10 +70,10 @@ def ingest(
     inner: Record | None = None,
     near: Collection[AuthorId] = (),
 ) -> IngestOutcome:
-    """Store a verified record. `now` is in ms since 1970.
+    """Store a verified record and apply its effects, or refuse it. `now` is in ms since 1970.
 
     `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
-    adds to the authors from `set_near`.
+    has authors whose versions of other people's pages count, in addition to those from `set_near`.
     """
     outcome = ingest_without_refresh(db, record, now, inner, near, None)
     refresh_stale_items(db, near)
@@ -88,7 +88,7 @@ def ingest_without_refresh(
     near: Collection[AuthorId],
     text: Sketch | None,
 ) -> IngestOutcome:
-    """Like `ingest`, but a later version may leave its item stale."""
+    """Ingest a record like `ingest`, but let a later version leave its item's state stale."""
     if not record.understood:
         # An unknown critical field may restrict opening it.
         inner = None
@@ -114,7 +114,7 @@ def ingest_without_refresh(
 
 
 def apply_withheld(db: sqlite3.Connection, stored: StoredRecord) -> None:
-    """Let a record that was withheld do what it says, unless it was deleted meanwhile."""
+    """Apply the effects of a record that was withheld, unless it was deleted meanwhile."""
     if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (stored.record.id,)).rowcount:
         return
     if stored.record.is_item:
@@ -131,7 +131,7 @@ def _store_inner(
     near: Collection[AuthorId],
     text: Sketch | None = None,
 ) -> IngestOutcome:
-    """Give the record inside another one a row of its own."""
+    """Store the record that another record contains in a row of its own, and apply its effects."""
     existing = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
     row = None if existing else _insert(db, inner, outer.scope, outer.received, text, wire=False)
     db.execute(
@@ -218,7 +218,7 @@ def _store_relayed(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorI
 def store_waiting_remarks(
     db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()
 ) -> None:
-    """Store relayed remarks that arrived before their item was held or readable."""
+    """Store the relayed remarks that arrived before their item was stored or readable."""
     waiting = db.execute(
         "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL AND understood",
         (item, RELAYED),

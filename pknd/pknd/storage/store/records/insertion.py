@@ -1,4 +1,4 @@
-"""The rows that admitted records add to the tables, for one record or many. A new index is a line here."""
+"""Insertion of the table rows for admitted records, one or many. A new index needs a line here."""
 
 from __future__ import annotations
 
@@ -41,7 +41,11 @@ _RECORD_COLUMN_COUNT = 17 + len(RecordFields._fields)
 
 @value_class
 class NewRow:
-    """A record with its place in the table. `head` marks an item's only version."""
+    """A record to insert, with the values of its row.
+
+    `head` marks an item's only version. `wire` marks a record as peers exchange it, unlike one that was
+    opened from a sealed record. `inner` is the row of a sealed record's content.
+    """
 
     rowid: int
     record: Record
@@ -59,7 +63,7 @@ def next_rowid(db: sqlite3.Connection) -> int:
 
 
 def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
-    """Add what a record of any kind needs."""
+    """Insert records of any kind, and update the indexes and sums that all kinds share."""
     values, records_by_period = [], defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
     for row in rows:
         record, period = row.record, record_period(row.record)
@@ -109,7 +113,7 @@ def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
 
 
 def index_versions(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]) -> None:
-    """Add what a version needs beyond `insert_records`, and advance the state of its item."""
+    """Index versions that `insert_records` has inserted, and advance the state of their items."""
     items = [(row.rowid, body_of(row.record)) for row in rows]
     queue_arrivals(db, [row.rowid for row in rows])
     index_links(db, items)
@@ -154,7 +158,7 @@ def _add_payloads(db: sqlite3.Connection, payloads: Sequence[tuple[NewRow, Paylo
 def _add_duplicate_payload(
     db: sqlite3.Connection, rowid: int, cid: Cid, size: int, is_complete: bool
 ) -> None:
-    """Note a record's payload, which is complete if another record has it."""
+    """Add a payload that another record already has, and share that record's blocks and completeness."""
     # The size must match too, or a false size could make a broken payload complete.
     existing = db.execute(
         "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",

@@ -1,4 +1,4 @@
-"""Index of the titles and file names of items. Distinct versions stay in it, so an old name leads on.
+"""Index of items' titles and file names. Distinct versions stay in it, so an old name still resolves.
 
 The names of dropped versions stay as the hashes in `formerly`. These are blobs in the column `name`.
 """
@@ -28,7 +28,7 @@ NAMED_RECORDS = "item_name CROSS JOIN record ON record.rowid = item_name.record"
 CURRENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
 """SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
 MAX_NAMESAKES = 2000
-"""Versions of one name that are compared. Each folder may have its README."""
+"""Limit on the versions with one name that are compared. Each folder may have its own README."""
 _IN_TRASH = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
@@ -41,7 +41,7 @@ _FULL_PATH = (
 
 
 def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
-    """Note the names of items, each with its row."""
+    """Index the title, file name and former names of each (row, item)."""
     rows: list[tuple[str | bytes, int, bool, str | None]] = []
     for row, item in items:
         # A file without a path was imported from a folder that readers do not know.
@@ -53,9 +53,9 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
 
 
 def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[StoredRecord]:
-    """List the current files in an item's folder that have its readers, by the `prefix` of a `name_key`.
+    """List the current files with an item's folder and audience whose `name_key` begins with `prefix`.
 
-    Outside a circle the folder is the owner's, so nobody can put a file beside another person's.
+    Outside a circle the folder is its owner's, so one person cannot put a file next to another's item.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
@@ -69,12 +69,12 @@ def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[Stored
 
 
 def folder_key(path: str | None) -> str:
-    """Spell a folder as the index does: with a slash at both ends."""
+    """Return a folder's path in the form that the index uses, with a slash at both ends."""
     return name_key((path or "").rstrip("/") + "/")
 
 
 def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
-    """List known people's items that have a title now. Letter case counts only to tell them apart."""
+    """List known people's items with this current title. Exact matches of letter case are preferred."""
     condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
@@ -98,9 +98,7 @@ def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = Fals
 
 
 def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, limit: int) -> list[str]:
-    """List the present titles that `items_with_title` finds and that begin with a text, in any letter
-    case.
-    """
+    """List the current titles that `items_with_title` finds and that begin with `prefix`, ignoring case."""
     condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "

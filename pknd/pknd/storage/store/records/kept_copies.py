@@ -1,4 +1,7 @@
-"""The private items with kept words. Equal copies by two of the user's machines have one `handle`."""
+"""Table of the private items that preserve the user's text from an erased page.
+
+Equal copies made by two of the user's devices have the same `handle`.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,8 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 class KeptCopy(NamedTuple):
+    """The facts about a private copy of erased text: who erased the page, and whether it was moved."""
+
     handle: bytes
     title: str
     eraser: AuthorId
@@ -19,7 +24,7 @@ class KeptCopy(NamedTuple):
 
 
 def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
-    """Find the one of several equal copies that stays."""
+    """Find which of several equal copies is kept, which is the one with the lowest id."""
     query = (
         f"SELECT min(id) FROM {NAMED_RECORDS} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
         f" AND +author = {OWNER_SQL} AND record.rowid IN (SELECT record FROM handle WHERE handle = ?)"
@@ -39,7 +44,7 @@ def register_copy(
 
 
 def duplicate_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
-    """Pair each copy that the user has not touched with an equal one that stays."""
+    """List (duplicate, canonical copy) for each duplicate that the user has not touched."""
     rows = db.execute(
         "SELECT item, handle, title FROM kept_copy"
         " WHERE (SELECT count(*) = 1 AND max(head) FROM record WHERE record.item = kept_copy.item)"

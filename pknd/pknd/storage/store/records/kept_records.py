@@ -1,6 +1,7 @@
-"""Copies of the records that an erasure deletes, until the user's words are safe (SPEC, Pages, Kept words).
+"""Temporary copies of the records that an erasure deletes, so that the user's own text can be saved.
 
-The deleting transaction cannot read or sign texts. So it copies the records, and holds on to their blocks.
+The deleting transaction cannot read or sign texts. So it copies the records, and keeps their blocks. See
+SPEC, Pages, Kept words.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ class SavedRecord:
     is_current: bool
     has_content: bool
     borrowed_lines: tuple[int, ...] | None
-    """The numbers of the lines that are not the user's, if the versions that showed this are erased."""
+    """Numbers of the lines that other people wrote, if the versions that showed this are erased."""
 
 
 def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_owner: bool) -> None:
@@ -78,9 +79,9 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
-    """Copy the signed texts among `rows` that a writer deletes, if the user asked for or approved any.
+    """Copy the signed-off versions in `rows` that a writer deletes, if the user requested or approved any.
 
-    Only the deleting machine spares signed texts, and it may lack the signatures or run an old release.
+    Only the deleting device spares signed texts, and it may lack the signatures or run an old release.
     """
     me, item = OWNER.get(db), cause.item_id
     if name_in(cause.audience or "") is None or cause.author == me or has_admin_right(db, cause):
@@ -146,7 +147,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
 
 
 def has_kept_tables(db: sqlite3.Connection) -> bool:
-    """Tell whether a database has the tables. Backups and repairs also read older ones."""
+    """Tell whether a database has table `kept_record`. Backups and repairs also read older databases."""
     return db.execute("SELECT 1 FROM pragma_table_info('kept_record')").fetchone() is not None
 
 
@@ -219,7 +220,7 @@ def saved_items(db: sqlite3.Connection) -> list[Cid]:
 
 
 def has_lost_records(db: sqlite3.Connection) -> bool:
-    """Tell whether any saved record is a deleted one of the user."""
+    """Tell whether any saved record is a record of the user that was deleted."""
     return db.execute("SELECT 1 FROM kept_record WHERE cause IS NOT NULL LIMIT 1").fetchone() is not None
 
 
@@ -258,7 +259,10 @@ def transfer_blocks(db: sqlite3.Connection, version: Record, copy: Record) -> No
 def erase_saved_records(
     db: sqlite3.Connection, item: Cid, borrowed_lines: Mapping[Cid, Sequence[int]]
 ) -> None:
-    """Erase the copies of an item's records. `borrowed_lines` has line numbers of the remaining versions."""
+    """Erase the copies of an item's records.
+
+    `borrowed_lines` maps each remaining version to the numbers of its lines that are not the user's.
+    """
     db.executemany(
         "INSERT OR REPLACE INTO borrowed_lines SELECT rowid, ? FROM record WHERE id = ?",
         [(json.dumps(numbers), version) for version, numbers in borrowed_lines.items()],

@@ -1,4 +1,4 @@
-"""Index of the versions that missed an erasure of words (SPEC, Pages, Levels)."""
+"""Index of late versions: edits that missed an erasure of their page's text (SPEC, Pages, Levels)."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ _LATE_RECORDS = "late_version CROSS JOIN record ON record.rowid = late_version.r
 
 
 def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None:
+    """Set which rows are an item's late versions. Rows that change are checked for news again."""
     known = {row for (row,) in db.execute("SELECT record FROM late_version WHERE item = ?", (item,))}
     for row in known - rows:
         db.execute("DELETE FROM late_version WHERE record = ?", (row,))

@@ -1,4 +1,4 @@
-"""The quota of leads: floors for the largest, until there is room again (SPEC, Leads, The quota)."""
+"""The disk quota of leads, enforced by raising the largest leads' floors (SPEC, Leads, The quota)."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota
 
 @value_class
 class LeadQuota:
-    """`lists` has the authors that each partner named. Of these the `leads` share `room` bytes."""
+    """The disk quota of `room` bytes that all `leads` share.
+
+    `lists` has the authors that each partner named. The `leads` are among them.
+    """
 
     lists: Collection[frozenset[AuthorId]] = ()
     leads: Collection[AuthorId] = ()
     room: int = 0
 
     def enforce(self, db: sqlite3.Connection) -> bool:
-        """Cut leads until their records fit. Tell whether one is now left out wholly."""
+        """Cut leads' records until they fit. Return whether a lead now has to be left out entirely."""
         # These totals include texts, but are far quicker to read than the sums.
         totals = db.execute("SELECT author, bytes FROM author_total")
         if sum(size for author, size in totals if author in self.leads) <= self.room:
@@ -51,12 +54,12 @@ class LeadQuota:
             db.executemany("REPLACE INTO lead_cut (author, spare, is_left_out) VALUES (?, ?, ?)", rows)
 
     def liftable_authors(self, db: sqlite3.Connection) -> list[AuthorId]:
-        """Find the authors who were cut when there was clearly less room, or who are leads no more."""
+        """Find the authors who were cut when there was clearly less room, or who are no longer leads."""
         cuts = db.execute("SELECT author, spare, is_left_out FROM lead_cut").fetchall()
         if not cuts:
             return []
         spare = self.room - sum(self._bytes_by_lead(db).values()) - self.room // HEADROOM_DIVISOR
-        # Those who were left out are no `leads`, although a list may still name them.
+        # Authors who were left out are not in `leads`, although a list may still name them.
         listed_authors = {author for lead_list in lead_lists(db) for author in lead_list.authors}
         return [
             author
@@ -65,14 +68,17 @@ class LeadQuota:
         ]
 
     def _bytes_by_lead(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
-        # A batch may precede the view that lacks those who were left out.
+        # A batch may run before `leads` is updated to omit the authors who were left out.
         left_out = leads_left_out_by_quota(db)
         rows = db.execute("SELECT author, sum(bytes) FROM period_sum WHERE scope = x'' GROUP BY author")
         return {author: size for author, size in rows if author in self.leads and author not in left_out}
 
 
 def lift_cuts(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> None:
-    """Want all records of these authors again. Any other quota that they have cuts them anew."""
+    """Remove these authors' floors, so that all their records are wanted again.
+
+    Another quota may cut them again.
+    """
     for author in authors:
         db.execute("DELETE FROM floor WHERE author = ?", (author,))
         db.execute("DELETE FROM lead_cut WHERE author = ?", (author,))

@@ -34,7 +34,7 @@ LINKS_TO_ITEM = (
 
 
 def index_links(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
-    """Note the links and handles of items, each with its row."""
+    """Index the links and the handle of each (row, item)."""
     rows = [(target, row) for row, item in items for target in (*item.links, *_extra_targets(item))]
     insert_rows(db, "INSERT INTO link (target, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
     index_handles(db, items)
@@ -46,7 +46,7 @@ def index_handles(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> 
 
 
 def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
-    """List the items that a record links to: its `links`, and the other `targets` that are held."""
+    """List the items that a record links to: its `links`, and its other `targets` that are stored."""
     if not isinstance(item := record.body, Item):
         return ()
     extra_targets = _extra_targets(item)
@@ -61,7 +61,7 @@ def linking_items(db: sqlite3.Connection, item: Cid) -> dict[Cid, bool]:
 
 
 def resolve_targets(db: sqlite3.Connection, record: Record, targets: Iterable[bytes]) -> dict[bytes, Cid]:
-    """Find the items that short ids or handles in a record's table mean."""
+    """Map the short ids and handles in a record's table of link targets to the items that they refer to."""
     ranges = {
         target: short_id_range(ShortId(target)) for target in targets if target not in (NOWHERE, ITSELF)
     }
@@ -91,7 +91,7 @@ def resolve_targets(db: sqlite3.Connection, record: Record, targets: Iterable[by
 
 
 def _resolve_fallback(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
-    """Find the item of a handle, or of a short id whose first version is not held."""
+    """Find the item of a handle, or of a short id whose first version is not stored."""
     low, high = short_id_range(ShortId(target))
     # Anybody can copy a handle, or sign a later version of an item whose id they made up.
     row = db.execute(
@@ -107,6 +107,7 @@ def _resolve_fallback(db: sqlite3.Connection, record: Record, target: bytes) -> 
 
 
 def _extra_targets(item: Item) -> list[bytes]:
+    """List an item's link targets that its `links` do not already cover."""
     if not item.targets:
         return []
     known = {ITSELF, NOWHERE, *map(short_id, item.links)}

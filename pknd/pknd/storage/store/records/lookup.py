@@ -18,9 +18,12 @@ from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.settings import OWNER_SQL
 
 MAX_PER_SHORT_ID = 4
-"""Most records returned for one author's short id. Collisions are deliberate."""
+"""Limit on the records returned for one short id of an author. Collisions only happen on purpose."""
 CLOCK_CORRECTION_MS = REFUSED_AHEAD_MS // 2
-"""A copy that corrects a wrong clock is earlier by more than this. Ordinary skew must refuse no record."""
+"""A copy of a record counts as correcting a wrong clock if it is dated earlier by more than this.
+
+Ordinary clock skew must not get any record refused.
+"""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 NO_FEED_ENTRY = (
     "NOT record.has_feed AND record.item NOT IN (SELECT item FROM feed_entry)"
@@ -28,6 +31,7 @@ NO_FEED_ENTRY = (
 )
 """SQL that excludes feed entries. Those of earlier releases are known by their feed or their expiry."""
 OWN_DATE = "coalesce(record.dated, record.time)"
+"""SQL for the date that a record states for its item, or else the record's time."""
 _OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
 """A date without a time is stored as midnight in UTC, and is the same day everywhere."""
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
@@ -50,7 +54,7 @@ BY_COLLEAGUE = (
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL}))"
 )
 REMOTE_COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
-"""SQL for the items that came through a go-between. Trust in the author ends that state."""
+"""SQL for the copies of remote items that a go-between supplied. Trusting the author ends that state."""
 KNOWN_SHARES = (
     "SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
     f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}"
@@ -61,9 +65,10 @@ RECORD_COPY = (
     f"{REMOTE_COPIES} AND supplied.item = record.item"
     " AND (supplied.author = record.author OR instr(supplied.records, record.id))"
 )
-"""SQL for the copy that a record belongs to."""
+"""SQL for the row in table `supplied` of the copy that a record belongs to."""
 _SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
+"""SQL that excludes copies that the user has not opened and no known person has shared."""
 _IS_IN_TRANSIT = (
     f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
     " WHERE answer.brings = note.item AND +answer.author = note.author))"
@@ -76,7 +81,7 @@ _NOT_IN_TRANSIT = (
 )
 """SQL that excludes the enclosures, with their pictures, that the user sent or carries, and invitations."""
 _OPENED_ITEMS = "SELECT item FROM supplied WHERE opened"
-# It has a name of its own for the table, since the news rename `record` in all of these clauses.
+# This uses its own table alias, since the news queries rename `record` in all of these clauses.
 _BY_KNOWN_SHARER = BY_KNOWN.replace("record.", "sharing.")
 _SHARED_ITEMS = f"SELECT item FROM record AS sharing WHERE kind = 'share' AND shown AND {_BY_KNOWN_SHARER}"  # noqa: S608
 OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
@@ -89,11 +94,15 @@ NO_HIDDEN_LEAD = (
 VISIBLE = f"{_IS_CURRENT} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
 _NO_DUPLICATE = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
+"""SQL that excludes the expiring feed entries that table `feed_twin` lists as duplicates."""
 _MAY_BE_AHEAD = (
     f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
     f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
 )
-"""SQL for heads that show even if they lie ahead: a wrong clock may delay an item, but not hide it again."""
+"""SQL for heads that are shown even if they are dated in the future.
+
+A wrong clock may delay a new item, but must not hide an item again.
+"""
 _BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
 _IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_BY_NEIGHBOUR}))"
 """SQL for a stranger's items that a known person has supplied or shared."""
@@ -101,7 +110,11 @@ _IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_
 
 @value_class
 class StoredRecord:
-    """A stored record with its row's state."""
+    """A record with the state of its database row.
+
+    `received` is when it was stored (ms). `head` means that no version replaces it. `shown` means that it is
+    understood and counts for its item. `scope` is empty for a public record, or else the tag of its epoch.
+    """
 
     rowid: int
     record: Record
@@ -151,12 +164,13 @@ def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
 
 
 def is_introduced(db: sqlite3.Connection, rowid: int) -> bool:
+    """Tell whether a record is in a named circle, or a known person has supplied or shared its item."""
     query = f"SELECT 1 FROM record WHERE rowid = ? AND {_IS_INTRODUCED}"  # noqa: S608
     return db.execute(query, (rowid,)).fetchone() is not None
 
 
 class WireRecord(NamedTuple):
-    """A wire record, left undecoded since decoding would dominate the cost of serving it."""
+    """A record as it is sent to peers. It stays undecoded, since decoding would dominate the cost."""
 
     block: bytes
     audience: str | None
@@ -184,13 +198,13 @@ def resolve_short_ids(
 
 
 def get_wire_record(db: sqlite3.Connection, cid: Cid) -> WireRecord | None:
-    """Read a record by id."""
+    """Read a record by id without decoding it, for sending it to a peer."""
     row = db.execute("SELECT block, audience, scope FROM record WHERE id = ?", (cid,)).fetchone()
     return None if row is None else WireRecord(*row)
 
 
 class OutgoingRecord(NamedTuple):
-    """A record to be passed on."""
+    """An encoded record with its id and author, ready to be sent to a peer."""
 
     id: Cid
     author: AuthorId
@@ -229,7 +243,7 @@ def standing_records_of(db: sqlite3.Connection, author: AuthorId) -> list[Outgoi
 
 
 def ids_in_range(db: sqlite3.Connection, low: bytes, high: bytes, *, limit: int) -> list[Cid]:
-    """List ids in a range for the kinds that users name: items, comments and shares."""
+    """List the ids in a range, for the kinds of records that users refer to: items, comments and shares."""
     return [
         Cid(cid)
         for (cid,) in db.execute(
@@ -368,9 +382,10 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
 def list_items(
     db: sqlite3.Connection, item_filter: ItemFilter, *, limit: int, before: tuple[int, int] | None = None
 ) -> list[StoredRecord]:
-    """List shown items, newest first. `before` is the previous batch's last (time, row).
+    """List the visible items that pass a filter, newest first.
 
-    Items from over a day ahead come last. A clock that was wrong has let them in.
+    `before` is the (time, row) of the previous batch's last item. Items dated more than a day ahead, which a
+    wrong clock has let in, come last.
     """
     (clause, values), latest = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
 
@@ -390,13 +405,13 @@ def list_items(
 
 
 def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
-    """Return a held record's claimed time."""
+    """Return the time that a stored record claims, or None if it is not stored."""
     row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()
     return None if row is None else int(row[0])
 
 
 def stored_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """List an item's held versions, newest first."""
+    """List an item's stored versions, newest first."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         " ORDER BY time DESC, id DESC",
@@ -406,13 +421,13 @@ def stored_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
 
 def earlier_notices(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """List the notices of the earlier items that still have an item's old versions and comments."""
+    """List the redirect notices of the earlier items that still have an item's old versions and comments."""
     notices = (redirect_notice_of(db, old) for old in earlier_items(db, item))
     return [stored for notice in notices if notice and (stored := get_record(db, notice.id))]
 
 
 def backlinks(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[StoredRecord]:
-    """List shown items that link to an item, near authors first so that spam cannot hide them."""
+    """List the visible items that link to an item, known authors first so that spam cannot hide them."""
     linking = _linking_records(db, item, limit)
     for old in earlier_items(db, item):
         linking += _linking_records(db, old, limit) + _linking_records(db, short_id(old), limit)
@@ -429,7 +444,7 @@ def _linking_records(db: sqlite3.Connection, item: bytes, limit: int) -> list[St
 
 
 def current_record(db: sqlite3.Connection, author: AuthorId, kind: str) -> StoredRecord | None:
-    """Return a person's unreplaced record of a kind with the greatest (time, id)."""
+    """Return an author's newest record of a kind, by (time, id), that the author has not replaced."""
     row = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ? AND kind = ? AND understood AND NOT EXISTS"  # noqa: S608
         " (SELECT 1 FROM replaced JOIN record AS later ON later.rowid = replaced.record"
@@ -443,7 +458,7 @@ def current_record(db: sqlite3.Connection, author: AuthorId, kind: str) -> Store
 def records_of_kind(
     db: sqlite3.Connection, kind: str, author: AuthorId | None = None
 ) -> Iterator[StoredRecord]:
-    """Yield a kind's records, oldest first."""
+    """Yield the records of one kind, optionally by one author, oldest first."""
     condition = "" if author is None else " AND author = ?"
     values = (kind,) if author is None else (kind, author)
     for row in db.execute(
@@ -461,14 +476,14 @@ class StoreCounts:
 
 
 def store_counts(db: sqlite3.Connection) -> StoreCounts:
-    """Count what the home holds, apart from hidden leads."""
+    """Count the stored records, items and authors, apart from hidden leads."""
     query = "SELECT coalesce(sum(records), 0), count(*) FROM author_total WHERE author NOT IN lead"
     records, authors = db.execute(query).fetchone()
     return StoreCounts(records, sum(item_counts_by_author(db).values()), authors)
 
 
 def lead_counts(db: sqlite3.Connection) -> StoreCounts:
-    """Count what the home holds of hidden leads."""
+    """Count the stored records, items and authors of hidden leads."""
     query = "SELECT total(records), total(items), count(*) FROM lead JOIN author_total USING (author)"
     return StoreCounts(*map(int, db.execute(query).fetchone()))
 
@@ -485,7 +500,9 @@ def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
-    """Count shown items, optionally one `author`'s, per tag by their author, the user or trusted people.
+    """Count the visible items with each tag, optionally only those of one `author`.
+
+    A tag counts if the item's author, the user, a trusted person or a member of its circle gave it.
 
     Tags that only strangers use come last.
     """

@@ -1,7 +1,8 @@
-"""Own retractions that wait, because the private item that took their item's place is lost.
+"""Postponement of the user's own retractions when the private item that replaced their item is lost.
 
-Friends keep the retraction, but never had the private item. So it would delete the last copy of a text from
-an earlier state of the home (SPEC, Records, Moved items). It waits as a former member's record does.
+Making an item private writes a private item and retracts the old one. Friends keep the retraction, but never
+had the private item. After the home returns to an earlier state, the retraction would thus delete the last
+copy of the text (SPEC, Records, Moved items). So it is withheld, like a former member's record.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[StoredRecord]:
-    """List the retractions that wait. Those of attachments are last, since these follow their notes."""
+    """List the postponed retractions. Attachments' come last, since attachments follow their notes."""
     retractions = [
         stored
         for stored in withheld_records(db, me)

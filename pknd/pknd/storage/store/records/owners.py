@@ -1,6 +1,7 @@
-"""Proof of an item's first author, also after that version was dropped.
+"""Proof of who wrote an item's first version, even after a `drop` record has deleted that version.
 
-A `drop` record is `shown` once it has deleted or kept out a first version by the owner that it claims.
+A `drop` record names the owner that it claims. Its column `shown` is set once it has deleted or refused a
+first version by that owner.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ DROPS = (
     "replaced CROSS JOIN record ON record.rowid = replaced.record"
     f" WHERE record.kind = '{DROP}' AND record.understood"
 )
-"""SQL for dropped records (`old`), each with the `record` that names it."""
+"""SQL that joins the id of each dropped record (`old`) to the `drop` record that names it (`record`)."""
 
 
 def proven_owner(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
-    """Return the author of a first version that this machine has seen."""
+    """Return the author of an item's first version, or None if this machine has never seen it."""
     row = db.execute(
         f"SELECT author, NULL FROM record WHERE id = ?1 AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         f" UNION ALL SELECT NULL, block FROM {DROPS} AND old = ?1 AND item = ?1 AND shown LIMIT 1",

@@ -1,6 +1,6 @@
-"""The row of each item: its state, and the columns by which trees and lists find it (SPEC, On disk).
+"""The table `item_state`, with each item's state and the columns that trees and lists query.
 
-Folders end in "/" here, so that all below one form a range.
+Folder paths end in "/" here, so that everything below a folder forms one range of keys (SPEC, On disk).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pknd.storage.store.records.states import encode_state, state_of
 from pknd.storage.store.rows import insert_rows, select_from_values
 
 FRONT_PAGE_PREFIX = "\x01"
-"""Beginning of the `position` of a text that may be a front page. Its `position_of` follows later."""
+"""Prefix of the `position` of a text that may be a front page. Its `position_of` key comes after it."""
 RANKED_PREFIX, UNRANKED_PREFIX = "\x02", "\x03"
 FRONT_PAGE_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
@@ -32,7 +32,10 @@ IS_BLANK_FRONT = (
     f"name IS '{BLANK_FRONT_NAME}' AND folder <> '{TOP}'"  # noqa: S608
     " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = item_state.record AND size <= 1)"
 )
-"""The condition on `item_state` for the empty page that holds a new folder open. Users see no page in it."""
+"""SQL condition on `item_state` for the empty page that keeps a new folder in existence.
+
+Users do not see it as a page.
+"""
 _MAX_SORT_KEY_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
 _IGNORED_IN_SORTING = re.compile("[\x00-\x1f\u0300-\u036f]")
@@ -43,12 +46,12 @@ _INSERT = (
 _COLUMN_COUNT = 17
 _IMPORT_ACTION, _TRASH_ACTION, _RESTORE_ACTION = b"i", b"t", b"r"
 IS_IMPORTED = f"substr(batch, {BATCH_BYTES + 1}, 1) IS x'{_IMPORT_ACTION.hex()}'"
-"""The condition on `item_state` for an item that is unchanged since its import."""
+"""SQL condition on `item_state` for an item that is unchanged since its import."""
 
 
 @value_class
 class Place:
-    """`path` is None if no version states one."""
+    """An item's location: its owner, circle and folder. `path` is None if no version states a folder."""
 
     owner: AuthorId
     circle: str | None
@@ -70,7 +73,7 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
 
 
 def folder_moves(db: sqlite3.Connection, version: Cid) -> list[StoredRecord]:
-    """List a version, and those before it that differ from it in their folder alone."""
+    """List a version, and the run of versions before it that differ from it only in their folder."""
     versions: list[StoredRecord] = []
     stored = get_record(db, version)
     while stored is not None and (
@@ -88,6 +91,7 @@ def _is_folder_move(old: object, new: object) -> bool:
 
 
 def folder_key(path: str) -> str:
+    """Return a folder's path with a final "/", as the column `folder` stores it."""
     return path.rstrip("/") + "/"
 
 
@@ -102,12 +106,12 @@ def name_sort_key(name: str) -> str:
 
 
 def position_of(rank: str | None, name: str) -> str:
-    """Make the key by which items and subfolders sort together: by rank and name, the unranked last."""
+    """Make the sort key of an item or subfolder: by rank and then name, with unranked ones last."""
     return (UNRANKED_PREFIX if rank is None else f"{RANKED_PREFIX}{rank} ") + name_sort_key(name)
 
 
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
-    """Store the states of items that have only their first version, each with its row."""
+    """Store the states of items that have only a first version, given as (rowid, record, body)."""
     rows = [
         (
             *_state_columns(rowid, initial_state(record, with_names=False), item),
@@ -121,7 +125,7 @@ def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Ite
 
 
 def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
-    """Store an item's state at the record that stands for it."""
+    """Store an item's state under `lead`, the record that represents it. Without one, delete the state."""
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
@@ -162,12 +166,17 @@ def _last_batch(
 
 
 def _batch_columns(action: bytes, rowid: int, record: Record) -> tuple[bytes | None, int | None]:
-    # So no change can hide in a colleague's batch, or in one of another kind.
+    """Return the columns `batch` and `batch_record` for a record, or two Nones if it is in no batch."""
+    # The key includes action and author, so no change can hide in a colleague's batch or in one of another
+    # kind.
     return (batch + action + record.author, rowid) if (batch := batch_of(record)) else (None, None)
 
 
 def pictures_attached_by(db: sqlite3.Connection, rowid: int) -> list[Cid]:
-    """List the attached pictures that a version links to. Without it they may be items of their own."""
+    """List the attached pictures that the version in a row links to.
+
+    Once that version is deleted, they may become items in their own right.
+    """
     rows = db.execute(
         "SELECT item FROM link CROSS JOIN item_state ON item = target"
         " WHERE link.record = ? AND picture AND attached",
@@ -182,7 +191,7 @@ def is_marked_attached(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Count the shown items that each author began, without attachments. Others' edits change no count."""
+    """Count the live items that each author began, except attachments. Others' edits change no count."""
     return dict(
         db.execute(
             "SELECT owner, count(*) FROM item_state WHERE live AND NOT attached GROUP BY owner"
@@ -192,7 +201,7 @@ def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]:
-    """Count the entries of a circle's tree, the pages among them, and its files with the attached ones."""
+    """Count a circle's tree entries, the pages among them, and its files including attachments."""
     # Two indexes answer, so no row of an ordinary page is read.
     entries, blank_pages = db.execute(
         f"SELECT count(*), count(*) FILTER (WHERE position < ? AND {IS_BLANK_FRONT})"  # noqa: S608
@@ -208,6 +217,7 @@ def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]
 
 
 def is_blank_front_page(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item is the empty page that keeps a new folder in existence."""
     query = f"SELECT 1 FROM item_state WHERE item = ? AND {IS_BLANK_FRONT}"  # noqa: S608
     return db.execute(query, (item,)).fetchone() is not None
 
@@ -256,11 +266,15 @@ def _has_media_type(item: Item, prefix: str) -> bool:
 
 
 def _pictures_to_check(record: Record, item: Item) -> Sequence[Cid]:
+    """Return the item itself if it is a picture, and otherwise the items that it links to."""
     return (record.item_id,) if _has_media_type(item, "image/") else item.links
 
 
 def _attach_pictures(db: sqlite3.Connection, items: Sequence[Cid]) -> None:
-    """Count a picture as attached if its author shows it to the same readers: not all have the field."""
+    """Mark pictures as attached if their owner links to them from an item with the same audience.
+
+    Not every attached picture says so in its own record.
+    """
     select_from_values(
         db,
         "UPDATE item_state SET attached = 1 WHERE record IN (SELECT file.rowid FROM found"

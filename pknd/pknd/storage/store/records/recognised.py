@@ -1,4 +1,7 @@
-"""Lookup of a file's recognised words (SPEC, Recognised words). Their comments are never `shown`."""
+"""Lookup of the words that OCR or transcription found in a file (SPEC, Recognised words).
+
+The words are stored in parts. Each part is a marked comment whose column `shown` is never set.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +30,10 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import OWNER_SQL
 
 NOT_RECOGNISED_PART = f"mark IS NOT '{RECOGNISED_MARK}'"
-"""SQL that leaves the comments with recognised words out."""
+"""SQL condition that excludes the comments that carry recognised words."""
 _PARTS_OF_ITEM = f"record INDEXED BY record_mark WHERE mark = '{RECOGNISED_MARK}' AND item = ?"
 _MAX_PARTS = 2048
-"""Parts of one file that are read, the newest first: some 5,000 pages."""
+"""Limit on the parts that are read for one file, newest first. It allows some 5,000 pages."""
 
 
 @word_cache(maxsize=_MAX_PARTS)
@@ -39,13 +42,13 @@ def _decode_part(block: bytes) -> RecognisedPart | None:
 
 
 def searchable_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
-    """Read the words by which search finds a version. An attachment has none while no item links it."""
+    """Read the recognised words by which search finds a version. An unlinked attachment has none."""
     is_hidden = recognition_kind_of(version) is None or is_unlinked(db, version.item_id)
     return NO_RECOGNISED_TEXT if is_hidden else stored_words(db, version)
 
 
 def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
-    """Read the words that count for the content of a version."""
+    """Read the recognised words that are valid for a version's content."""
     if recognition_kind_of(version) is None:
         return NO_RECOGNISED_TEXT
     if db.execute(f"SELECT 1 FROM {_PARTS_OF_ITEM}", (version.item_id,)).fetchone() is None:  # noqa: S608
@@ -70,14 +73,17 @@ def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
 
 
 def has_room_for_parts(db: sqlite3.Connection, item: Cid, new_parts: int) -> bool:
-    """Tell whether a file's oldest parts, which may be corrections, would still be read after some more."""
+    """Tell whether a file can get more parts and stay within the number that is read.
+
+    Otherwise its oldest parts, which may be corrections, would be ignored.
+    """
     return bool(
         db.execute(f"SELECT count(*) FROM {_PARTS_OF_ITEM}", (item,)).fetchone()[0] + new_parts <= _MAX_PARTS
     )  # noqa: S608
 
 
 def has_same_content(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:
-    """Tell whether a held version of the same item has the same payload."""
+    """Tell whether `cid` is a stored version of the same item as `version`, with the same payload."""
     stored = get_record(db, cid)
     if stored is None or not stored.record.is_item or stored.record.item_id != version.item_id:
         return False
@@ -91,13 +97,13 @@ def version_of_part(db: sqlite3.Connection, part: RecognisedPart) -> Cid | None:
 
 
 def parts_about(db: sqlite3.Connection, item: Cid, versions: tuple[Cid, ...]) -> list[tuple[int, Record]]:
-    """List the rows and records of all parts about some versions, whether they count or not."""
+    """List the rowids and records of all parts about the given versions, whether valid or not."""
     rows = db.execute(f"SELECT rowid, subject, block FROM {_PARTS_OF_ITEM}", (item,))  # noqa: S608
     return [(row, decode_stored(block)) for row, subject_id, block in rows if subject_id in versions]
 
 
 def reindex_words(db: sqlite3.Connection, part: Record) -> None:
-    """Have a file indexed again after a part has come or gone."""
+    """Queue a file for indexing after a part of its recognised words was stored or deleted."""
     queue_link_check(db, part.item_id)
     if name_in(part.audience or "") is None and state_of(db, part.item_id).owner not in (None, part.author):
         return
@@ -114,7 +120,7 @@ def reindex_words(db: sqlite3.Connection, part: Record) -> None:
 
 
 def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> None:
-    """Leave a file to the background reader. Lost words leave the index at once."""
+    """Queue a file for the background indexer. Words that it has lost leave the index at once."""
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT doc FROM whole_document) FROM record"  # noqa: S608
         " WHERE item = ? AND +kind = 'file' AND head",

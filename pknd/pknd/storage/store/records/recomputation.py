@@ -1,7 +1,7 @@
-"""The second part of an upgrade: rows that follow from records are computed again, on the newest schema.
+"""The second part of an upgrade, which computes derived rows again from records on the newest schema.
 
-Migrations ask for a recomputation by its name. Each batch commits with its position, so the next start goes
-on after a kill. A recomputation must be harmless where its rows are right already.
+Migrations request a recomputation by its name. Each batch commits with its position, so the next start
+resumes after a kill. A recomputation must change nothing where its rows are right already.
 """
 
 # ruff: noqa: S608
@@ -59,7 +59,7 @@ _BatchFunction = Callable[[sqlite3.Connection, Sequence[StoredRecord]], None]
 
 
 class Recomputation(NamedTuple):
-    """`rowid_query` is SQL that selects rowids of `record`. `apply` gets those records in batches."""
+    """One upgrade step. `rowid_query` selects rowids of `record`, and `apply` gets them in batches."""
 
     rowid_query: str
     apply: _BatchFunction
@@ -92,6 +92,8 @@ def _read_record(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
 
 
 def _for_each_record(apply: Callable[[sqlite3.Connection, StoredRecord], object]) -> _BatchFunction:
+    """Turn a function for one record into one for a batch, which logs and skips unreadable items."""
+
     def apply_to_all(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
         for stored in batch:
             try:
@@ -112,6 +114,7 @@ def _copy_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
 
 
 def _mark_unread(db: sqlite3.Connection, version: StoredRecord, *, outdated: bool = False) -> None:
+    """Queue a version for the background indexer."""
     insert_verb = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
     db.execute(f"{insert_verb} unread_document (doc, outdated) VALUES (?, ?)", (version.rowid, outdated))
 
@@ -192,7 +195,7 @@ def _hide_marked_comment(db: sqlite3.Connection, comment: StoredRecord) -> None:
 
 
 def _convert_recognised_part(db: sqlite3.Connection, part: StoredRecord) -> None:
-    """Treat recognised words as such that an earlier program took for a comment."""
+    """Convert a part of recognised words that an earlier release stored as an ordinary comment."""
     _hide_marked_comment(db, part)
     reindex_words(db, part.record)
     if find_forbidding_drop(db, part.record) is not None:
@@ -228,7 +231,7 @@ def _convert_read_marks(db: sqlite3.Connection, _: Sequence[StoredRecord]) -> No
 
 _ROWIDS_WHERE = "SELECT rowid FROM record WHERE"
 _RUN_ONCE = "SELECT 1 << 62"
-"""One empty batch, for work that needs no records."""
+"""SQL that yields one empty batch, for work that needs no records."""
 _FROM_ITEMS_WITH_HISTORY = (
     f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 )
@@ -306,4 +309,4 @@ RECOMPUTATIONS = {
     ),
     "read_marks": Recomputation(_RUN_ONCE, _convert_read_marks),
 }
-"""All recomputations. Each may rely on the rows of those before it."""
+"""All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

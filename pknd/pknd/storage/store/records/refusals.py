@@ -1,4 +1,4 @@
-"""Rules for refusing a record."""
+"""Rules by which the store refuses an incoming record."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from pknd.storage.store.records.retract import (
 DROPPED = "dropped"
 DEVICE_REMOVED = "its device was removed"
 CORRECTED_KINDS = ("grant", "departure", "place", "relayed", "copies")
-"""A record of these kinds gives way to a copy with an earlier time (SPEC, Records, Corrected times)."""
+"""Kinds of record that a copy with an earlier time replaces (SPEC, Records, Corrected times)."""
 
 
 class IngestStatus(StrEnum):
@@ -39,10 +39,11 @@ class IngestStatus(StrEnum):
 
 @value_class
 class IngestOutcome:
-    """The result of an ingest.
+    """The result of offering one record to the store.
 
-    `rowid` is the cited record's, so the inner one if sealed. `retraction_id` is the forbidding retraction.
-    `removed_count` counts the records that a retraction deleted.
+    `rowid` is the row of the record that others cite, which is the inner one of a sealed record.
+    `retraction_id` names the retraction that forbids the record. `removed_count` counts the records that a
+    retraction deleted.
     """
 
     status: IngestStatus
@@ -53,7 +54,7 @@ class IngestOutcome:
 
 
 class RefusalCache:
-    """Cache of floors, device owners and removals for a batch."""
+    """Cache of authors' floors, devices' owners and device removals, for checking one batch of records."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
@@ -73,7 +74,7 @@ class RefusalCache:
         return self._authors[device]
 
     def removed_device_refusal(self, record: Record, sealed_in: Cid | None) -> IngestOutcome | None:
-        """Return the refusal that a device's removal causes, if any."""
+        """Return a refusal if a record's device was removed, and no list keeps the record valid."""
         signer = (record.author, record.by)
         if signer not in self._is_removed:
             self._is_removed[signer] = removed_at(self._db, *signer) is not None
@@ -81,12 +82,13 @@ class RefusalCache:
             return None
         if is_removal_complete(self._db, *signer):
             return IngestOutcome(IngestStatus.REFUSED, reason=DEVICE_REMOVED)
-        # A missing part may list it. It waits for standing records, like a record of an unknown device.
+        # A missing part of the removal may list the record. So it waits for standing records, like a record
+        # of an unknown device.
         return IngestOutcome(IngestStatus.UNKNOWN_DEVICE, reason=DEVICE_REMOVED)
 
 
 def refusal_of(record: Record, inner: Record | None, now: int, cache: RefusalCache) -> IngestOutcome | None:
-    """Return a record's refusal, if any, apart from retractions."""
+    """Return the reason to refuse a record, or None. Retractions are checked by `refusal_if_retracted`."""
     if record.audience is not None:
         return IngestOutcome(IngestStatus.REFUSED, reason="it is for a circle and was not sealed")
     if inner is not None and not isinstance(record.body, Sealed):
@@ -125,7 +127,7 @@ def _device_refusal(
 def refusal_if_retracted(
     db: sqlite3.Connection, record: Record, inner: Record | None = None
 ) -> IngestOutcome | None:
-    """Return a refusal if the record or its inner one was retracted."""
+    """Return a refusal if the record, or the record sealed in it, was retracted."""
     refusal = _retraction_refusal(db, record)
     return refusal if refusal is not None or inner is None else _retraction_refusal(db, inner)
 

@@ -22,33 +22,39 @@ from pknd.storage.store.records.retract import remark_retraction, retraction_aga
 from pknd.storage.store.social.people import device_block
 
 MAX_RELAYED_REMARKS = 100
-"""Remarks per person and item, including old versions. Each may use 16 KB of the item author's quota at every
-reader, so 1.6 MB in all."""
+"""Limit on relayed remarks per person and item, including old versions.
+
+Each may use 16 KB of the item author's quota at every reader, so 1.6 MB in all.
+"""
 _ENVELOPE_BYTES = 512
 """Upper bound of a `relayed` record's overhead."""
 _MAX_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
-"""Leaves room for one device record. The longest comment has some 10,000 bytes."""
+"""Largest remark to relay. It leaves room for one device record.
+
+The longest comment has some 10,000 bytes.
+"""
 _REMARK_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(REMARK_KINDS))
 
 IS_RELAYED_BY_NEAR = (
     f"EXISTS (SELECT 1 FROM record AS passed WHERE passed.inner = record.rowid AND passed.kind = '{KIND}'"  # noqa: S608
     " AND passed.author IN (SELECT author FROM near))"
 )
-"""SQL for remarks that people within the horizon pass on. Their writers may be strangers to the user."""
+"""SQL for remarks that people within the horizon relay. Their writers may be strangers to the user."""
 
 
 @word_cache(maxsize=1024)
 def open_relay_cached(block: bytes) -> Relayed | None:
-    """Open a `relayed` record.
+    """Verify and unpack a `relayed` record, and cache the result.
 
-    Its signatures take a millisecond. Calling this before the write caches them for the writer.
+    Checking its signatures takes a millisecond. Calling this before the write spares the writing thread that
+    time.
     """
     return open_relayed(decode_stored(block))
 
 
 @value_class
 class PendingRelay:
-    """A remark or its retraction, to relay to an item's `audience`."""
+    """A remark, or its retraction, that the user has yet to relay to an item's `audience`."""
 
     record: Record
     item: Cid
@@ -57,7 +63,7 @@ class PendingRelay:
 
 @value_class
 class OutdatedRelay:
-    """A `relayed` record of the user to retract, with the remark's own `retraction` to relay, if any."""
+    """A `relayed` record that the user must retract, with the remark's own `retraction` to relay, if any."""
 
     id: Cid
     audience: str
@@ -65,12 +71,12 @@ class OutdatedRelay:
 
 
 def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[PendingRelay]:
-    """List trusted people's unrelayed remarks for `me` on the user's sealed items."""
+    """List the remarks that trusted people sent `me` on the user's sealed items, if not yet relayed."""
     # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
         "SELECT remark.block, item.item, item.audience"  # noqa: S608
         " FROM record AS remark INDEXED BY record_sealed_remark"
-        # The own record that has dropped a first version stands in for it.
+        # If the first version was dropped, the user's `drop` record stands in for it.
         " CROSS JOIN record AS item ON item.id = coalesce("
         f"(SELECT record.id FROM {DROPS} AND old = remark.item AND record.author = :me), remark.item)"
         f" WHERE remark.kind IN ({_REMARK_KIND_LIST})"
@@ -82,7 +88,7 @@ def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> lis
         " AND NOT instr(item.audience, '/')"
         " AND NOT EXISTS (SELECT 1 FROM record AS passed"
         "  WHERE passed.inner = remark.rowid AND passed.kind = :relayed AND passed.author = :me)"
-        # Retractions that were passed on stand for the remarks that are gone.
+        # Each relayed retraction counts in place of the remark that it deleted.
         " AND :most_passed > (SELECT count(*) FROM record AS earlier WHERE earlier.item = item.item"
         f"  AND earlier.author = remark.author AND earlier.kind IN ({_REMARK_KIND_LIST})"
         "   AND (earlier.time, earlier.id) < (remark.time, remark.id))"
@@ -144,7 +150,7 @@ def is_relayed_by_user(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
 
 
 def relayed_name_of(db: sqlite3.Connection, author: AuthorId) -> str | None:
-    """Return the claimed name last relayed with a person's remarks."""
+    """Return the name that a person claims in their most recently relayed remark that has one."""
     rows = db.execute(
         "SELECT passed.block FROM record AS said CROSS JOIN record AS passed ON passed.inner = said.rowid"
         " WHERE said.author = ? AND passed.kind = ? ORDER BY passed.time DESC, passed.id DESC",
@@ -155,7 +161,7 @@ def relayed_name_of(db: sqlite3.Connection, author: AuthorId) -> str | None:
 
 
 def relayers_of(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
-    """Return a remark's relayers."""
+    """Return the people who relay the remark in a row."""
     rows = db.execute("SELECT author FROM record WHERE inner = ? AND kind = ?", (rowid, KIND))
     return {AuthorId(author) for (author,) in rows}
 
@@ -189,7 +195,7 @@ def _retraction_of_remark(db: sqlite3.Connection, record: Record) -> Record | No
 
 
 def _carries_void_remark(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a relayed remark is void. Its readers may never hear of the device's removal."""
+    """Tell whether a device's removal has voided a relayed remark. Its readers may never hear of that."""
     relayed = open_relayed(record, is_verified=True)
     return relayed is not None and is_void(db, relayed.remark)
 

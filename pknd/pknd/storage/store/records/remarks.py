@@ -1,12 +1,12 @@
 """Validity and lookup of remarks on items (SPEC, Records, Remarks).
 
-A remark's `shown` depends only on the held records, not on their order of arrival:
+A remark's column `shown` says whether it counts. That depends only on the stored records, not on their order
+of arrival. Only the modules `ingest` and `removal` change it.
 
-- A remark does not count once one of the same kind and author `replaces` it.
-- Of an author's other ratings, taggings and shares of an item, the newest by (time, id) counts.
-- Sign-offs, recognised words and statuses are never shown, so lists, counts, search and news pass them over.
+A remark does not count once another of the same kind and author `replaces` it. Of an author's other ratings,
+taggings and shares of an item, the newest by (time, id) counts.
 
-Only the modules `ingest` and `removal` change it.
+Sign-offs, recognised words and statuses are never shown, so lists, counts, search and news skip them.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from pknd.storage.store.records.recognised import reindex_words
 from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
 
 IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
-"""SQL for remarks, which must match their partial index."""
+"""SQL condition for remarks. It must match the condition of their partial index."""
 _REMARK_OR_RELAY_KINDS = ", ".join(f"'{kind}'" for kind in sorted(ABOUT_OR_RELAYED_KINDS))
 # CROSS fixes the join order. The reverse would read all the author's remarks.
 _IS_REPLACED = (
@@ -47,7 +47,7 @@ _IS_REPLACED = (
     " AND later.understood)"
 )
 IS_RATING_CURRENT = "time <= :latest AND (expires IS NULL OR expires > :now)"
-"""SQL for ratings of table `rating` that count at an instant."""
+"""SQL condition for the rows of table `rating` that are neither expired nor too far in the future."""
 _IS_CURRENT_AND_UNBLOCKED = (
     "record.time <= :latest AND (record.expires IS NULL OR record.expires > :now)"
     " AND NOT EXISTS (SELECT 1 FROM person WHERE person.author = record.author AND trust = 'blocked')"
@@ -55,11 +55,12 @@ _IS_CURRENT_AND_UNBLOCKED = (
 
 
 def first_version_id(remark: Record) -> Cid:
-    """Return the id of a remark's first version, which names all versions."""
+    """Return the id of a remark's first version, which identifies the remark in all its versions."""
     return remark.replaces[0] if remark.replaces else remark.id
 
 
 def is_never_shown(remark: Record) -> bool:
+    """Tell whether a remark is a part of recognised words, a sign-off or a status."""
     return is_recognised_part(remark) or parse_sign_off(remark) is not None or status_of(remark) is not None
 
 
@@ -75,7 +76,10 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
 
 
 def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
-    """Remember an own comment that is a copy or has an enclosure. A later absence then means its deletion."""
+    """Remember that a comment of the user copies another comment or has an enclosure.
+
+    If the copy or enclosure is missing later, that then means that it was deleted.
+    """
     comment, original = remark.body, original_of(remark)
     if not isinstance(comment, Comment) or not (comment.encloses or original):
         return
@@ -88,7 +92,7 @@ def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
 
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
-    """Update `shown` of the remarks affected by adding or removing this one."""
+    """Update the column `shown` of the remarks that adding or removing `remark` affects."""
     if is_recognised_part(remark):
         reindex_words(db, remark)
     if remark.kind == "comment":
@@ -120,7 +124,7 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
 
 
 def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bool) -> None:
-    """Mirror counting ratings in table `rating`, for bulk reads."""
+    """Add a rating to table `rating` if it counts, or else delete it. The table serves bulk reads."""
     rating = get_by_rowid(db, rowid) if is_effective else None
     if rating is None:
         db.execute("DELETE FROM rating WHERE record = ?", (rowid,))
@@ -139,7 +143,7 @@ def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bo
 
 
 def find_remark_versions(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
-    """Find row, id and kind of an author's remark or relay, and of the versions that replace it."""
+    """List rowid, id and kind of an author's remark or relay, and of the versions that replace it."""
     rows = db.execute(
         "SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN "
         f"({_REMARK_OR_RELAY_KINDS}) AND rowid IN"  # noqa: S608
@@ -150,7 +154,10 @@ def find_remark_versions(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> 
 
 
 def find_edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
-    """Find the only comment whose first version has an id in a range, also without that version."""
+    """Find the one edited comment that replaces an id between `low` and `high`, or return None.
+
+    The replaced first version need not be stored.
+    """
     rows = db.execute(
         "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
         " WHERE old >= ? AND old <= ? AND kind = 'comment' AND shown LIMIT 2",
@@ -169,7 +176,10 @@ def current_remark(db: sqlite3.Connection, remark: StoredRecord) -> StoredRecord
 
 
 def remarks_by_author(db: sqlite3.Connection, item: Cid, kind: str, author: AuthorId) -> list[StoredRecord]:
-    """List all held versions of an author's remarks of a kind on an item, newest first."""
+    """List all stored versions of an author's remarks of one kind on an item.
+
+    Those that count come first, and then the newest.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND author = ? AND {IS_REMARK}"  # noqa: S608
         " AND understood ORDER BY shown DESC, time DESC, id DESC",
@@ -182,8 +192,9 @@ def remarks_by_author(db: sqlite3.Connection, item: Cid, kind: str, author: Auth
 class Remarks:
     """The remarks that count for an item, oldest first.
 
-    Taggings and ratings are by the user, near people and circle members. `rating_totals` is the ratings'
-    (count, sum). `ratings` has the latest (author, value) pairs, newest first.
+    Taggings and ratings are only those by the user, people within the horizon and circle members.
+    `rating_totals` is the ratings' (count, sum). `ratings` has the latest (author, value) pairs, newest
+    first.
     """
 
     comments: tuple[StoredRecord, ...]
@@ -194,7 +205,7 @@ class Remarks:
 
 
 def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bool = True) -> Remarks:
-    """Read the remarks on an item, with or without its `with_comments`; `now` in ms since 1970."""
+    """Read the remarks on an item, with or without its comments. `now` is in ms since 1970."""
     values = {"item": item, "now": now, "latest": now + MAX_AHEAD_MS}
 
     def read_kind(kind: str, condition: str = "1") -> tuple[StoredRecord, ...]:
@@ -226,7 +237,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bo
 
 
 def times_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, int]:
-    """Map held records to their claimed times."""
+    """Map the ids of stored records to the times that the records claim."""
     times = {}
     for cid in ids:
         row = db.execute("SELECT time FROM record WHERE id = ?", (cid,)).fetchone()

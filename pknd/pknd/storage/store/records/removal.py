@@ -1,4 +1,4 @@
-"""Deletion of records with their sums, index entries and unshared blocks."""
+"""Deletion of records, with their share of the sync sums, their index entries and their unshared blocks."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from pknd.storage.store.records.versions import refresh_item
 
 @value_class
 class Removal:
-    """The number of deleted records. Their block files are deleted after the commit."""
+    """The result of a deletion: the number of deleted records.
+
+    Their block files are deleted after the commit.
+    """
 
     records: int = 0
 
@@ -85,6 +88,7 @@ def _rows_to_remove(db: sqlite3.Connection, rowid: int) -> list[int]:
 def _remove_row(
     db: sqlite3.Connection, rowid: int, blocks: set[bytes], items: set[bytes], remarks: list[Record]
 ) -> None:
+    """Delete one row, and add the `blocks`, `items` and `remarks` that the caller must then update."""
     stored = get_by_rowid(db, rowid)
     if stored is None:
         return
@@ -106,7 +110,10 @@ def _remove_row(
 
 
 def drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
-    """Delete those of some blocks that no record uses. A trigger spares the blocks of kept words."""
+    """Delete those of `blocks` that no record uses, and return the bytes freed.
+
+    A trigger spares the blocks of texts that were saved for the user before an erasure.
+    """
     freed = 0
     for cid in blocks:
         if db.execute("SELECT 1 FROM block_use WHERE cid = ?", (cid,)).fetchone() is not None:

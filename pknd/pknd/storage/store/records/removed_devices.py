@@ -10,7 +10,10 @@ from pkn_protocol.records.model import Record
 
 
 def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceId]]:
-    """Return (author, device) pairs. An author can retract any key, but that counts only for their own."""
+    """Return the (author, device) pairs of all removed devices.
+
+    An author can retract any device key, but that affects only their own records.
+    """
     return frozenset(db.execute("SELECT DISTINCT author, device FROM device_retraction"))
 
 
@@ -23,7 +26,7 @@ def removed_at(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> in
 
 
 def is_removal_complete(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
-    """Tell whether a removal has all its parts."""
+    """Tell whether all the records that make up one removal of a device are stored."""
     row = db.execute(
         "SELECT 1 FROM device_retraction WHERE author = ? AND device = ?"
         " GROUP BY time, parts HAVING count(*) >= parts LIMIT 1",
@@ -33,7 +36,10 @@ def is_removal_complete(db: sqlite3.Connection, author: AuthorId, device: Device
 
 
 def is_listed_as_valid(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
-    """Whether a retraction of its device, or its author's departure, names a record or the one around it."""
+    """Tell whether a record, or its sealed wrapper, is listed as still valid.
+
+    The list is in the removal of its device, or in its author's departure from a circle.
+    """
     row = db.execute(
         "SELECT 1 FROM remaining_record CROSS JOIN device_retraction ON record = retraction"
         " WHERE id IN (?1, ?2) AND author = ?3 AND device = ?4"
@@ -44,11 +50,12 @@ def is_listed_as_valid(db: sqlite3.Connection, record: Record, sealed_in: Cid | 
 
 
 def is_void(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether its device's removal invalidates a record."""
+    """Tell whether a record is invalid because its device was removed."""
     return is_removal_complete(db, record.author, record.by) and not is_listed_as_valid(db, record)
 
 
 def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> set[Cid]:
+    """Return the ids of the records that a device's removal lists as still valid."""
     rows = db.execute(
         "SELECT id FROM device_retraction JOIN remaining_record ON retraction = record"
         " WHERE author = ? AND device = ?",
@@ -58,7 +65,7 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
-    """Return the smallest retraction of each device that these people removed."""
+    """Return the smallest encoded retraction of each device that one of `authors` has removed."""
     rows = db.execute(
         "SELECT said.author, block, min(length(block)) FROM device_retraction AS said"
         " JOIN record ON record.rowid = said.record GROUP BY said.author, device"

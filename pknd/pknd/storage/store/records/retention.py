@@ -1,4 +1,4 @@
-"""Accounting and eviction of data held for others (SPEC, On disk, Room)."""
+"""Accounting and eviction of the data stored for other people (SPEC, On disk, Room)."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ class DiskUsage:
 
 @value_class
 class Stranger:
-    """An author beyond the horizon, with their last record or contact (ms) and bytes held."""
+    """An author beyond the horizon, with the time of their last record or contact (ms) and bytes stored."""
 
     author: AuthorId
     last_seen: int
     bytes: int
     is_involved: bool
-    """They sealed something for the user, or a known person wrote on or linked to an item of theirs."""
+    """They sealed a record for the user, or a known person wrote on or linked to one of their items."""
 
 
 def disk_usage(db: sqlite3.Connection, me: AuthorId) -> DiskUsage:
@@ -43,7 +43,7 @@ def disk_usage(db: sqlite3.Connection, me: AuthorId) -> DiskUsage:
 
 
 def index_bytes(db: sqlite3.Connection) -> int:
-    """Measure what the home takes beyond its records and blocks."""
+    """Measure the disk space that the home uses beyond its records and blocks."""
     [content_bytes] = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()
     return max(0, _disk_bytes(db) - int(content_bytes))
 
@@ -62,7 +62,7 @@ def database_bytes(db: sqlite3.Connection) -> int:
 
 
 def bytes_of_author(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Sum the sizes of an author's records and held blocks."""
+    """Sum the sizes of an author's records and stored blocks."""
     row = db.execute("SELECT bytes FROM author_total WHERE author = ?", (author,)).fetchone()
     return 0 if row is None else int(row[0])
 
@@ -74,9 +74,7 @@ def strangers_to_evict(
     *,
     excluded: Collection[AuthorId] = (),
 ) -> list[Stranger]:
-    """List authors with records or `mark_bytes`, in eviction order.
-
-    The `known` and those `excluded` are left out.
+    """List the authors who have records or `mark_bytes`, in eviction order, except `known` and `excluded`.
 
     A relayed remark counts for its relayer, not its author.
     """
@@ -123,8 +121,11 @@ def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[Aut
 def drop_payloads(
     db: sqlite3.Connection, me: AuthorId, distances: Mapping[AuthorId, int], *, surplus: int, limit: int
 ) -> int:
-    """Delete contents of others' items, farthest and oldest first, until `surplus` bytes are free or `limit`
-    items are done; how many bytes. Files go before texts. They can be fetched again."""
+    """Delete the contents of others' items, farthest author and oldest first. Return the bytes freed.
+
+    Stop once `surplus` bytes are free or `limit` items are done. Files go before texts. The contents can be
+    fetched again.
+    """
     rows = db.execute(
         "SELECT payload.record, record.author, record.kind <> 'file', record.received FROM payload"
         " JOIN record ON record.rowid = payload.record WHERE record.author <> ?"
@@ -141,12 +142,12 @@ def drop_payloads(
 
 
 def delete_older_half(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete the older half of an author's records by bytes, and count them."""
+    """Delete the older half of an author's records, measured in bytes. Return the number deleted."""
     return trim_to_quota(db, author, Quota(quota_usage_of(db, author).bytes // 2))
 
 
 def trim_to_quota(db: sqlite3.Connection, author: AuthorId, quota: Quota) -> int:
-    """Keep the newest of an author's records that fit into a quota; how many went."""
+    """Keep only the newest of an author's records that fit into a quota. Return the number deleted."""
     rows = db.execute(
         "SELECT time, id, length(block) FROM record WHERE author = ? AND wire AND period <> 0"
         " ORDER BY time DESC, id DESC",
@@ -163,7 +164,10 @@ def lift_floors(
     *,
     excluded: Collection[AuthorId] = (),
 ) -> bool:
-    """Remove the floors of authors below half their quota, as after new trust. Tell whether any was."""
+    """Remove the floors of authors who use less than half their quota, and tell whether there were any.
+
+    A floor is the point below which an author's older records are not kept. New trust may raise a quota.
+    """
     lifted = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():
         if author in excluded:

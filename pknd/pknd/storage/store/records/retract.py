@@ -38,7 +38,7 @@ def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> C
 
 
 def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """Find the author's retraction of a remark or of an earlier version."""
+    """Find the retraction by a remark's author of that remark, or of an earlier version of it."""
     if record.kind == HIDDEN and (about := about_of(record)) is not None:
         return retraction_of(db, about) or retraction_against(db, about, record.author)
     if record.kind not in ABOUT_OR_RELAYED_KINDS:
@@ -53,7 +53,7 @@ def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
 
 
 def retraction_of(db: sqlite3.Connection, cid: Cid) -> Cid | None:
-    """Find the retraction that answers a request for a deleted item or version."""
+    """Find the retraction to send to a peer that asks for a deleted item or version."""
     row = db.execute(
         "SELECT retraction FROM retracted_record WHERE id = ?1"
         " UNION ALL SELECT retraction FROM retracted WHERE item = ?1 AND owner LIMIT 1",
@@ -90,7 +90,7 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
-    """Lift a deleted retraction's ban, unless its author has written another."""
+    """Allow the records that a now deleted retraction forbade, unless its author has written another."""
     other_id = db.execute(
         "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
         (retraction.item, retraction.author),
@@ -110,9 +110,9 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
 
 
 def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: list[int]) -> None:
-    """Remember the user's records that their own device retracts, with their sealed wrappers.
+    """Remember the user's records that the device that signed them retracts, with their sealed wrappers.
 
-    If a thief did it, the device's removal must list them so that they can be restored.
+    If a thief retracted them, the device's removal must list them so that they can be restored.
     """
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
@@ -122,7 +122,7 @@ def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: 
 
 
 def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
-    """Extend a retraction to all versions, once the first version proves its author the owner."""
+    """Extend `author`'s retraction of an item to all its versions, now that they are known to own it."""
     changed = db.execute(
         "UPDATE retracted SET owner = 1 WHERE item = ? AND author = ? AND NOT owner", (item, author)
     ).rowcount
@@ -134,7 +134,10 @@ def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) 
 
 
 def revoke_false_ownership(db: sqlite3.Connection, first_version: Record) -> None:
-    """Narrow the retractions whose authors only claimed to own an item, once its first version has come."""
+    """Limit retractions to their authors' own versions if an item's first version has another author.
+
+    Until that version arrived, those authors only claimed to own the item.
+    """
     query = "UPDATE retracted SET owner = 0 WHERE item = ? AND owner AND author <> ? RETURNING retraction"
     retraction_ids = db.execute(query, (first_version.id, first_version.author)).fetchall()
     db.executemany("DELETE FROM retracted_record WHERE retraction = ?", retraction_ids)

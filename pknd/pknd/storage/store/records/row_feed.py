@@ -1,4 +1,4 @@
-"""Notification of each commit's changes to period sums, for the kept roots.
+"""Notification of each commit's changes to the table `period_sum`, so that sync can update its cached roots.
 
 Triggers on the writer's connection save a row's old value, which is compared with the new one before the
 commit. The listener gets the changes before any other notice of that commit.
@@ -46,14 +46,17 @@ _TRIGGER_STATEMENTS = (
 
 @value_class
 class CommittedRowChanges:
-    """One commit's changes. `version` counts the commits that changed rows since the store was opened."""
+    """One commit's changes to the sums. `version` counts such commits since the store was opened."""
 
     version: int
     rows: tuple[RowChange, ...]
 
 
 class RowFeed:
-    """Notifier in the writer's thread. Other threads may call `watch` and `version_of`."""
+    """Reporter of each commit's changes to the table `period_sum`.
+
+    It runs in the writer's thread. Other threads may call `watch` and `version_of`.
+    """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -69,8 +72,10 @@ class RowFeed:
     def watch(
         self, listener: Callable[[CommittedRowChanges], None], comparison_time: Callable[[], int]
     ) -> None:
-        """Call `listener` in this event loop after each commit that changed rows; `comparison_time` gives the
-        instant (ms) that comparisons name now."""
+        """Call `listener` in the running event loop after each commit that changed rows.
+
+        `comparison_time` returns the instant (ms) as of which sync currently compares records.
+        """
         loop = asyncio.get_running_loop()
 
         def notify(changes: CommittedRowChanges) -> None:
@@ -107,7 +112,10 @@ class RowFeed:
         self._started_version, self._pending_changes = self._committed_version, None
 
     def version_of(self, db: sqlite3.Connection) -> int | None:
-        """Return a snapshot's version, renewing it while that is uncertain. Call this before any read."""
+        """Return the version of the snapshot that `db` reads. Call this before any other read.
+
+        While a commit is in progress, take a new snapshot and try again. Return None if all tries fail.
+        """
         for _ in range(_MAX_TRIES):
             version = self._committed_version
             db.execute("SELECT 1 FROM period_sum LIMIT 1").fetchone()

@@ -1,4 +1,7 @@
-"""The field `seen` of a retraction, which tells the author's other devices what was meant (SPEC, Pages)."""
+"""The field `seen` of a retraction, which lists the versions that its device knew of (SPEC, Pages).
+
+It tells the author's other devices which of their versions the user meant to delete.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ SEEN_FIELD = "seen"
 
 
 def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Value]:
-    """List the newest version of an item by each of the user's devices. A remark gets no such field."""
+    """Build a retraction's field `seen` from the newest version of an item by each of the user's devices.
+
+    The retraction of a remark gets no such field.
+    """
     rows = db.execute(
         f"SELECT block FROM record WHERE item = ? AND +author = ? AND +kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         " ORDER BY time, id",
@@ -34,12 +40,12 @@ def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Va
 
 
 def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
-    """Read the field. A malformed one counts as absent."""
+    """Read a retraction's field `seen`. Return None if it is absent or malformed."""
     return Fields(dict(retraction.extra)).added(SEEN_FIELD, Fields.records, REPLACES) or None
 
 
 def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[Cid]:
-    """Pick the versions that other devices of a retraction's author wrote after those that it has seen."""
+    """Return the versions that the author's other devices wrote after those that a retraction saw."""
     if (listed_ids := read_seen(retraction)) is None:
         return set()
     seen = Ancestry({version.id: version.replaces for version in own_versions}).upto(listed_ids)

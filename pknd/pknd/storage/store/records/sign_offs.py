@@ -1,4 +1,4 @@
-"""Lookup of sign-offs (SPEC, Sign-offs). Their rows are never `shown`, and count if they are understood."""
+"""Lookup of sign-offs (SPEC, Sign-offs). Their rows are never `shown`, and count if `understood` is set."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def marked_comments(
     author: AuthorId | None = None,
     request_id: Cid | None = None,
 ) -> list[StoredRecord]:
-    """List the comments on an item that have a mark. With `request_id`, only the answers to that request."""
+    """List the comments on an item that have a mark. With `request_id`, list only answers to that request."""
     index, by_author = ("record_mark", "1") if author is None else ("record_marked", "author = ?2")
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {by_author} AND mark = ?3"  # noqa: S608
@@ -34,13 +34,13 @@ def marked_comments(
 
 
 def items_with_read_requests(db: sqlite3.Connection) -> list[Cid]:
-    """List the items that may have a request."""
+    """List the items that may have a request to read them."""
     query = "SELECT DISTINCT item FROM record INDEXED BY record_mark WHERE mark = ?"
     return [Cid(item) for (item,) in db.execute(query, (PLEASE_READ,))]
 
 
 def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Record | None:
-    """Find the record that joins a device to its person."""
+    """Find the `device` record that proves that a device belongs to `author`."""
     row = db.execute("SELECT record FROM device WHERE device = ? AND author = ?", (device, author)).fetchone()
     stored = None if row is None else get_record(db, row[0])
     return None if stored is None else stored.record

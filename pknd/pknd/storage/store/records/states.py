@@ -1,4 +1,4 @@
-"""Reading the stored state of items (SPEC, Pages). `versions` keeps it up to date."""
+"""Lookup of the stored state of items (SPEC, Pages). The module `versions` keeps it up to date."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
 
 STATE_OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
-"""SQL for an item's row, with the record that stands for it."""
+"""SQL for an item's row in `item_state`, joined to the record that represents the item."""
 STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {STATE_OF_ITEM.replace('?', 'column1')}"
-"""The same for many items, in `select_found`."""
+"""SQL like `STATE_OF_ITEM` for many items at once, for use with `select_found`."""
 
 
 def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
@@ -33,7 +33,7 @@ def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
-    """Return the head that stands for an item, also in the trash. Without one, return its newest version."""
+    """Return the head that represents an item, even in the trash, or else its newest version."""
     row = db.execute(f"SELECT {COLUMNS} FROM {STATE_OF_ITEM}", (item,)).fetchone()  # noqa: S608
     return stored if row is not None and (stored := stored_from_row(row)).record.is_item else None
 

@@ -1,4 +1,7 @@
-"""Incrementally updated period sums, read as of an instant (SPEC, Sync)."""
+"""Sums of the record ids in each author's time periods, which sync compares with peers (SPEC, Sync).
+
+They are updated incrementally, and read as of an instant.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.storage.store.rows import select_from_values
 
 @value_class
 class PeriodRow:
-    """A period of one author in one scope (empty: public; else a circle's tag)."""
+    """The key of one sum: an author's time period in a scope.
+
+    The scope is empty for public records, and otherwise a circle's tag.
+    """
 
     scope: bytes
     author: AuthorId
@@ -21,25 +27,25 @@ class PeriodRow:
 
 
 def add_to_sum(db: sqlite3.Connection, row: PeriodRow, ids: list[Cid], size: int) -> None:
-    """Add records of `size` bytes in all."""
+    """Add records to a period's sum. `size` is their total size in bytes."""
     _update_sum(db, row, len(ids), sum_of(ids).value, size)
 
 
 def subtract_from_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: int) -> None:
-    """Subtract a record of `size` bytes."""
+    """Subtract a record of `size` bytes from a period's sum."""
     _update_sum(db, row, -1, -sum_of([cid]).value, -size)
 
 
 @value_class
 class QuotaUsage:
-    """Number and bytes of an author's wire records, except standing ones."""
+    """The number and bytes of an author's synced records, except standing ones."""
 
     records: int
     bytes: int
 
 
 def quota_usage_of(db: sqlite3.Connection, author: AuthorId) -> QuotaUsage:
-    """Return an author's quota usage."""
+    """Return the number and bytes of the records that count against an author's quota."""
     count, size = db.execute(
         "SELECT coalesce(sum(count), 0), coalesce(sum(bytes), 0) FROM period_sum"
         " WHERE author = ? AND period <> ?",
@@ -115,7 +121,7 @@ def _apply_floor(
 def ids_in_period(
     db: sqlite3.Connection, row: PeriodRow, *, at: int, floor: tuple[int, Cid] | None
 ) -> list[Cid]:
-    """List a period's ids at an instant, newest first, from a floor on."""
+    """List the ids of a period's records that count at an instant, newest first, down to `floor`."""
     lower_bound = (0, b"") if floor is None or row.period == STANDING_PERIOD else floor
     return [
         Cid(cid)

@@ -23,11 +23,15 @@ from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER_SQL
 
 COPY_LIFETIME_MS = 30 * 86_400_000
-"""Life of a copy since its last confirmation. Its author may have deleted it meanwhile."""
+"""Lifetime of a copy after its last confirmation. Its author may have deleted the item meanwhile."""
 
 
 class Copy(NamedTuple):
-    """`opened` by the user, and not only carried for others. A `lapsed` one is not passed on."""
+    """A cached replica of a public item from beyond the horizon, with the peer that supplied it.
+
+    `opened` means that the user opened it, so it is not only carried for others. `confirmed` is the time (ms)
+    of its last confirmation. A `lapsed` copy has outlived that confirmation, and is not passed on.
+    """
 
     item: Cid
     author: AuthorId
@@ -37,9 +41,10 @@ class Copy(NamedTuple):
     opened: bool
     lapsed: bool = False
     records: bytes = b""
-    """The ids of the versions and comments that a neighbour gave, one after another."""
+    """The concatenated ids of the versions and comments that a neighbour supplied."""
 
     def covers(self, record: Record) -> bool:
+        """Tell whether a record is by the copy's author, or was supplied with the copy."""
         return record.author == self.author or self.lists_record(record.id)
 
     def lists_record(self, cid: bytes) -> bool:
@@ -55,7 +60,7 @@ def copy_of(db: sqlite3.Connection, item: Cid) -> Copy | None:
 
 
 def all_copies(db: sqlite3.Connection) -> list[Copy]:
-    """List the copies, the longest unconfirmed first."""
+    """List all copies, starting with the one whose confirmation is oldest."""
     return [Copy(*row) for row in db.execute(f"{_SELECT} ORDER BY confirmed")]
 
 
@@ -85,11 +90,12 @@ def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:
 
 
 def is_synced_from_lead(db: sqlite3.Connection, record: Record, leads: Collection[AuthorId]) -> bool:
-    """Tell whether sync brings a record as a lead's, and so would bring it back."""
+    """Tell whether sync fetches a record because its author is a lead, and so would fetch it again."""
     return record.author in leads and not is_below_floor(db, record)
 
 
 def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> bool:
+    """Tell whether a known person has shared an item. With `in_public`, only public shares count."""
     query = KNOWN_SHARES.replace("record.item", "?") + (" AND +share.scope = x''" if in_public else "")
     return db.execute(query, (item,)).fetchone() is not None
 
@@ -122,10 +128,10 @@ def expire_copies(
     max_bytes: int,
     leads: Collection[AuthorId] = (),
 ) -> None:
-    """Delete the copies that are no longer confirmed, and carried contents beyond `max_bytes` bytes.
+    """Delete the copies whose confirmation has expired, and contents carried for others beyond `max_bytes`.
 
-    A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links.
-    A shared one does not expire.
+    A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links. A shared
+    copy does not expire.
     """
     copies = all_copies(db)
     expired = [

@@ -1,4 +1,4 @@
-"""Reading a collection folder by folder, at a cost that does not grow with the other folders' items."""
+"""Lookup of a collection folder by folder, at a cost that does not grow with the other folders' items."""
 
 # ruff: noqa: S608
 from __future__ import annotations
@@ -31,10 +31,12 @@ from pknd.storage.store.records.places import (
 from pknd.storage.store.settings import OWNER
 
 AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
-"""All possible front pages have a lesser `position`."""
+"""A `position` that sorts after all possible front pages."""
 
 
 class FolderEntry(NamedTuple):
+    """An item as a folder lists it. `is_front` marks the folder's front page."""
+
     item: Cid
     title: str
     kind: str
@@ -52,7 +54,7 @@ class FolderEntry(NamedTuple):
 
 
 class Folder(NamedTuple):
-    """`title` is the one that was set, else that of its front page, else empty."""
+    """A folder of a tree. `title` is the one that was set, else that of its front page, else empty."""
 
     path: str
     title: str = ""
@@ -75,7 +77,7 @@ Child: TypeAlias = FolderEntry | Folder
 
 
 class ListsInUse(NamedTuple):
-    """The lists beside the user's own tree that have anything in them."""
+    """Flags that say which of the lists shown beside the user's own tree are not empty."""
 
     bookmarks: bool = False
     feeds: bool = False
@@ -97,10 +99,10 @@ def sort_children(children: Iterable[Child]) -> list[Child]:
 
 
 class TreeReader:
-    """Reader of the items that match a filter, and that `owner` began if one is given.
+    """Reader of the folder tree of the items that match a filter, and that `owner` began if one is given.
 
-    `tree` has the titles and ranks of its folders. Those of another person's folders are not known.
-    The items of the circles in `excluded_circles` are left out.
+    `tree` names the tree whose settings give the folders' titles and ranks. Those of another person's folders
+    are not known. The items of `excluded_circles` are left out.
     """
 
     def __init__(
@@ -178,7 +180,7 @@ class TreeReader:
         return [item for (item,) in rows]
 
     def subfolder_names(self, folder: str) -> list[str]:
-        """List the names of a folder's own subfolders. Each step of the query skips all below one."""
+        """List the names of a folder's direct subfolders. The query skips everything below each of them."""
         key = folder_key(folder)
         rows = self._db.execute(
             "WITH RECURSIVE child (base, called) AS (SELECT ?, '' UNION ALL SELECT base,"
@@ -192,7 +194,7 @@ class TreeReader:
         return sorted((name for (name,) in rows), key=name_sort_key)
 
     def item_counts(self, folder: str) -> dict[str, int]:
-        """Count the own items of a folder and of each one below it."""
+        """Map a folder, and each folder below it, to the number of items directly in it."""
         key = folder_key(folder)
         rows = self._db.execute(
             f"SELECT folder, count(*) FROM {self._from_clause} AND folder >= ? AND folder < ? "
@@ -202,7 +204,7 @@ class TreeReader:
         return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
 
     def _read_entries(self, folder: str, operator: str, limit: int) -> list[FolderEntry]:
-        """Read the possible front pages, each marked as one, or the items after them."""
+        """Read a folder's possible front pages if `operator` is "<", or its other items if it is ">="."""
         rows = self._db.execute(
             "SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM "
             f"{self._from_clause}"
@@ -235,7 +237,7 @@ class TreeReader:
 
 
 def exclude_circles_clause(circles: Collection[str]) -> str:
-    """Return a further SQL condition on `item_state`, whose parameters are these circles."""
+    """Return an SQL condition on `item_state` that excludes `circles`. Pass them as its parameters."""
     return f" AND coalesce(item_state.circle, '') NOT IN ({', '.join('?' * len(circles))})" if circles else ""
 
 

@@ -1,7 +1,8 @@
-"""Numbered list of each item's versions, so that few questions need them all (SPEC, On disk).
+"""Numbered list of each item's versions, so that most queries need not read them all (SPEC, On disk).
 
-Most versions differ from an earlier one in their text alone. The others and the heads are distinct.
-Only those have rows in the indexes of names, handles and moves. An item with one record may have no list.
+Most versions differ from an earlier one only in their text. The others and the heads are called distinct.
+Only distinct versions have rows in the indexes of names, handles and audience changes. An item with one
+record may have no list.
 """
 
 from __future__ import annotations
@@ -44,13 +45,13 @@ _NO_LIMIT = 2**62
 
 
 def count_versions(db: sqlite3.Connection, item: Cid) -> int:
-    """Count an item's held versions."""
+    """Count an item's stored versions."""
     query = "SELECT coalesce(max(number), 1) - 1 FROM version WHERE item = ?"
     return int(db.execute(query, (item,)).fetchone()[0]) + (item in VersionIds(db, item))
 
 
 def version_number(db: sqlite3.Connection, version: Record) -> int:
-    """Return a held version's number. The original is 1, even if it is missing."""
+    """Return a stored version's number. The original is 1, even if it is missing."""
     return _stored_number(db, version.item_id, version.id)
 
 
@@ -85,7 +86,7 @@ def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
 
 def writers_of(db: sqlite3.Connection, item: Cid) -> list[AuthorId]:
-    """List the authors and co-writers of the versions that count, by the time of their first."""
+    """List the authors and co-writers of the versions that count, in the order in which they first wrote."""
     query = (
         f"SELECT author, iif(EXISTS {NAMED_IDS}, block, NULL)"  # noqa: S608
         f" FROM {distinct_records_sql('?1')} AND shown ORDER BY time, id"
@@ -99,7 +100,7 @@ def writers_of(db: sqlite3.Connection, item: Cid) -> list[AuthorId]:
 
 @value_class
 class VersionIds:
-    """The ids of an item's held versions, for the operator `in`."""
+    """The ids of an item's stored versions, as a container that queries the database on each `in`."""
 
     db: sqlite3.Connection
     item: Cid
@@ -110,7 +111,10 @@ class VersionIds:
 
 
 def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
-    """Offer an item's history without reading it. It ignores the links that drops state."""
+    """Return a view of an item's history that reads versions on demand.
+
+    It ignores the links between versions that `drop` records state.
+    """
 
     def read(cid: Cid) -> tuple[Record, bool]:
         if (stored := get_record(db, cid)) is None:
@@ -123,7 +127,7 @@ def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
 def latest_versions_by(
     db: sqlite3.Connection, item: Cid, author: AuthorId, bases: Collection[Cid]
 ) -> list[StoredRecord]:
-    """Find an author's newest versions among some versions and those that they follow."""
+    """Find an author's newest versions among `bases` and their ancestors."""
     history = recent_history(db, item)
     if set(bases) == set(state_of(db, item).heads):
         # All that count lie before the heads, so the versions in between need not be read.
@@ -142,6 +146,7 @@ def latest_versions_by(
 
 
 def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item has a `drop` record, which deletes some of its versions."""
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ?"
     return db.execute(query, (item, DROP)).fetchone() is not None
 
@@ -149,7 +154,7 @@ def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
 def version_numbers(
     versions: Sequence[StoredRecord], item: Cid, late_ids: Collection[Cid] = ()
 ) -> dict[Cid, int]:
-    """Number an item's versions, oldest first, and each behind those that it replaces."""
+    """Number an item's versions, oldest first, and each after the versions that it replaces."""
     # Late versions come last, so that readers who do not see them find no gap.
     ages = {
         version.record.id: (
@@ -173,7 +178,7 @@ def write_version_list(
     current_ids: Collection[Cid],
     late_ids: Collection[Cid],
 ) -> None:
-    """Write an item's list from all its versions."""
+    """Write an item's numbered list from all its versions, and update the indexes of distinct ones."""
     numbers, by_fingerprint = (
         version_numbers(versions, item, late_ids),
         defaultdict[bytes, list[StoredRecord]](list),
@@ -205,7 +210,7 @@ def write_version_list(
 
 
 def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
-    """List a counting version that no held one follows."""
+    """Add a version to its item's list. The version must count, and no stored version may follow it."""
     record, item = version.record, version.record.item_id
     has_list = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
     if not has_list and (first := get_record(db, item)) is not None:
@@ -229,7 +234,7 @@ def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
 
 
 def retire_version(db: sqlite3.Connection, former_head: StoredRecord, current_ids: Collection[Cid]) -> None:
-    """Take a former head out of the distinct versions, if an earlier one stands for it."""
+    """Stop treating a former head as distinct, if an earlier version has the same fingerprint."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND facts = ? AND is_distinct",  # noqa: S608
         (former_head.record.item_id, _fingerprint(former_head.record, former_head.shown)),
@@ -254,7 +259,7 @@ def _age_key(version: StoredRecord) -> tuple[int, bytes]:
 
 
 def _fingerprint(version: Record, is_effective: bool) -> bytes:
-    """Hash all that makes a version distinct."""
+    """Hash the fields that make a version distinct. Its text is not among them."""
     fields: tuple[object, ...] = (version.author, version.kind, version.audience, version.item, is_effective)
     if isinstance(body := version.body, Item):
         fields += (body.title, body.name, body.path, body.formerly, body.handle, body.was, body.mentions)
@@ -263,7 +268,7 @@ def _fingerprint(version: Record, is_effective: bool) -> bytes:
 
 
 def _pick_distinct_rowids(versions: Sequence[StoredRecord], current_ids: Collection[Cid]) -> set[int]:
-    """Choose among versions with equal facts: the current ones, the oldest, and the first to arrive."""
+    """Pick the current, the oldest and the first received of some versions with equal fingerprints."""
     rows = [version.rowid for version in versions]
     return {
         min(rows),

@@ -1,7 +1,7 @@
-"""Upkeep of each item's stored state, and of all that follows from it (SPEC, On disk, Invariants).
+"""Maintenance of each item's stored state, and of all that derives from it (SPEC, On disk, Invariants).
 
-A version is `shown` if it counts. It is `head` if it is a head of an item outside the trash. Only those are
-indexed for search.
+A version's column `shown` is set if the version counts. Its column `head` is set if it is a head of an item
+outside the trash. Only those heads are indexed for search.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ _SUPPLIED_WRITER = (
 )
 """SQL for a writer whose version of a copy counts at the neighbour who supplied it."""
 _VERSIONS_PER_STEP = 16
-"""Computing a state from so many versions costs as much as advancing it by one."""
+"""Computing a state from this many versions costs as much as advancing it by one version."""
 _MIN_BATCH_VERSIONS = 4
 
 
@@ -75,8 +75,8 @@ def refresh_item(
 ) -> None:
     """Compute an item's state from all its records, and store it.
 
-    `near_authors` adds to the authors in table `near_authors`. `stems_by_row` has all stems of available
-    texts, by row.
+    `near_authors` adds to the authors in table `near`, who are within the horizon. `stems_by_row` has all
+    stems of the texts that are available.
     """
     db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
     records = state_records_of(db, item)
@@ -113,7 +113,7 @@ def refresh_item(
 
 
 def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
-    """Mark items as stale that get so many versions that one computation is cheaper than a step for each."""
+    """Mark items as stale if so many versions are coming that one computation is cheaper than a step each."""
     for item, count in counts.items():
         if count >= _MIN_BATCH_VERSIONS and count * _VERSIONS_PER_STEP >= count_versions(db, item):
             mark_stale(db, item)
@@ -122,7 +122,7 @@ def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> N
 def add_version(
     db: sqlite3.Connection, version: Cid, near_authors: Collection[AuthorId], text_stems: Sketch | None
 ) -> None:
-    """Advance an item's state by a stored version. If that needs the history, only mark the item as stale."""
+    """Update an item's state for a newly stored version. If that needs the history, mark the item stale."""
     if (new_version := get_record(db, version)) is None:
         return
     item = new_version.record.item_id
@@ -151,7 +151,10 @@ def _advance_by_version(
     near_authors: Collection[AuthorId],
     text_stems: Sketch | None,
 ) -> bool:
-    """Store the state after a version that no held one follows. Return False if that needs the history."""
+    """Store the state after a version that has no stored successor.
+
+    Return False if that needs the history.
+    """
     item = new_version.record.item_id
     old_state, knowledge = state_of(db, item), gather_knowledge(db, item, near_authors)
     if not old_state.heads:
@@ -165,7 +168,8 @@ def _advance_by_version(
     state = state_after_version(
         old_state, new_version.record, {cid: version.record for cid, version in current.items()}, knowledge
     )
-    # Beside a gap the heads may share no version, so each search for one would read the whole history.
+    # If a version is missing, the heads may share no ancestor, so each search for one would read the whole
+    # history.
     stored_ids = VersionIds(db, item)
     if (
         state is None
@@ -184,7 +188,7 @@ def _advance_by_version(
 
 
 def add_placement(db: sqlite3.Connection, record: Record, near_authors: Collection[AuthorId]) -> None:
-    """Advance an item's state by a stored `place` record."""
+    """Update an item's state for a newly stored `place` record."""
     item, state = record.item_id, None
     is_stale = db.execute("SELECT 1 FROM stale_item WHERE item = ?", (item,)).fetchone()
     # An item with one version may have no list of them yet.
@@ -200,18 +204,22 @@ def add_placement(db: sqlite3.Connection, record: Record, near_authors: Collecti
 
 
 def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
+    """Mark an item so that `refresh_stale_items` computes its state again from all its records."""
     db.execute("INSERT OR REPLACE INTO stale_item (item, by_records) VALUES (?, 1)", (item,))
 
 
 def refresh_stale_items(db: sqlite3.Connection, near_authors: Collection[AuthorId] = ()) -> None:
-    """Refresh each stale item once. A trigger marks those whose texts have come or gone."""
+    """Refresh each stale item once. A trigger marks the items whose texts were stored or deleted."""
     for item, by_records in db.execute("DELETE FROM stale_item RETURNING item, by_records").fetchall():
         if by_records or not _advance_by_texts(db, item, near_authors):
             refresh_item(db, item, near_authors)
 
 
 def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId]) -> bool:
-    """Store an item's state after texts came or went. Return False if that needs the history."""
+    """Update an item's state after its texts were stored or deleted.
+
+    Return False if that needs the history.
+    """
     old_state = state_of(db, item)
     if old_state.main_head is None or (head := get_record(db, old_state.main_head)) is None:
         return False
@@ -225,7 +233,7 @@ def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collectio
 
 
 def state_records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """Read the records that make an item's state. The withheld ones are not understood."""
+    """Read the records that make an item's state. Withheld records are returned with `understood` false."""
     query = f"SELECT {COLUMNS}, understood FROM record WHERE item = ? AND kind IN ({STATE_KINDS})"  # noqa: S608
     rows = ((stored_from_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
     return [
@@ -235,7 +243,10 @@ def state_records_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
 
 def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -> int:
-    """Find the level of a version that is written from `bases`."""
+    """Find the erasure level of a new version that is written from `bases`.
+
+    The level tells which erasure of words a version follows.
+    """
     if not state.max_level or not set(state.heads).isdisjoint(bases):
         return state.level
     return inherited_erasure_level(
@@ -246,14 +257,17 @@ def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -
 
 
 def shown_level(db: sqlite3.Connection, state: ItemState) -> int:
-    """Find the level of the text that readers see. A version that stands in for a head may be below it."""
+    """Find the erasure level of the text that readers see.
+
+    A version that stands in for a head may have a lower level than that head.
+    """
     return level_of(db, state, state.text_merge.merged) if state.text_merge.awaited else state.level
 
 
 def gather_knowledge(
     db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId] = ()
 ) -> ItemContext:
-    """Offer the facts beside an item's records, for one computation."""
+    """Gather the facts, other than an item's records, that one computation of its state needs."""
     me = OWNER.get(db)
 
     @cache
@@ -318,6 +332,7 @@ def _update_version_flags(
     is_effective: bool,
     text_stems: Sketch | None,
 ) -> None:
+    """Update a version's columns `head` and `shown`, and add it to the search index or remove it."""
     is_head = version.record.id in state.heads and not state.is_trashed
     if (is_head, is_effective) != (version.head, version.shown):
         db.execute(

@@ -1,4 +1,4 @@
-"""Deletion of a removed device's unlisted records, and reversal of their effects."""
+"""Deletion of a removed device's records that are not listed as valid, and reversal of their effects."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.storage.store.settings import DOUBTED_AUTHOR, OWN_KEY
 
 
 def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
-    """Note a device's retraction. The last part of its first removal deletes the void records."""
+    """Store one part of a device's removal. Once a removal is first complete, delete the void records."""
     part, was_complete = removal_part(record), is_removal_complete(db, record.author, device)
     db.execute(
         "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
@@ -35,7 +35,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
 
 
 def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
-    """Note this home's device key, and apply the retractions that an earlier program kept without effect."""
+    """Record this home's device key, and apply device removals that an earlier release only stored."""
     OWN_KEY.of(own_device).put(db, b"")
     rows = db.execute(
         "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"

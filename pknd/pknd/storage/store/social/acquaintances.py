@@ -1,4 +1,4 @@
-"""People whom the user has chosen to deal with, now or earlier. Their work is never forgotten."""
+"""People whom the user has chosen to deal with, now or earlier. Their records are never evicted."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from pkn_protocol.teams.team import AnyCircle
 
 
 class MembershipChange(NamedTuple):
-    """`time` is in ms since 1970, and 0 for a change that is no news."""
+    """A person's joining or leaving of a circle. `time` is in ms since 1970, or 0 if it is not news."""
 
     circle: str
     person: AuthorId
@@ -22,7 +22,7 @@ class MembershipChange(NamedTuple):
 def find_member_changes(
     db: sqlite3.Connection, me: AuthorId, circles: Collection[AnyCircle], now: int
 ) -> list[MembershipChange]:
-    """Compare the circles that the user is in with the members that were noted last."""
+    """List who has joined or left the user's circles since their members were last recorded."""
     recorded: dict[str, set[AuthorId]] = {}
     for audience, person in db.execute("SELECT circle, person FROM circle_member WHERE present"):
         recorded.setdefault(audience, set()).add(person)
@@ -40,7 +40,7 @@ def find_member_changes(
 
 
 def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
-    """Map the circles that the user has been in to whether they were in it last."""
+    """Map each circle that the user has been in to whether they were a member when last recorded."""
     return {
         circle: bool(present)
         for circle, present in db.execute("SELECT circle, present FROM circle_member WHERE person = ?", (me,))
@@ -48,14 +48,14 @@ def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
 
 
 def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
-    """Return all who were in a circle at some time while the user was."""
+    """Return everybody who was in a circle at some time while the user was."""
     return {
         person for (person,) in db.execute("SELECT person FROM circle_member WHERE circle = ?", (circle,))
     }
 
 
 def departure_times(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:
-    """Map the circles that the user has left to when that was noted (ms)."""
+    """Map the circles that the user has left to the time (ms) when that was recorded."""
     return dict(db.execute("SELECT circle, time FROM circle_member WHERE person = ? AND NOT present", (me,)))
 
 

@@ -19,6 +19,8 @@ from pknd.storage.store.settings import CIRCLE_CHOICE, SENDS_QUERIES_TO_TEAM
 
 @value_class
 class Epoch:
+    """One key of a circle. `author` owns the circle, and `current` marks the key for new publications."""
+
     key: EpochKey
     author: AuthorId
     circle: str
@@ -26,10 +28,7 @@ class Epoch:
 
 
 class _RosterSnapshot(NamedTuple):
-    """The rosters of a database while its table `roster_stamp` has this stamp.
-
-    `by_grant` has them by grant.
-    """
+    """The decoded rosters of a database, valid while its table `roster_stamp` has this `stamp`."""
 
     stamp: bytes
     by_grant: Mapping[Cid, Roster | None]
@@ -38,9 +37,12 @@ class _RosterSnapshot(NamedTuple):
 
 
 _RECENT_SNAPSHOTS = deque[_RosterSnapshot](maxlen=8)
-"""A reader may be behind the writer."""
+"""The last few snapshots. Several are kept, since a reading thread may be behind the writer."""
 _cached_epoch_key = lru_cache(maxsize=4096)(EpochKey)
-"""Each key hashes its tag once. A circle has a key for each removal, and most callers want all tags."""
+"""Cached `EpochKey`, so that each key hashes its tag once.
+
+A circle has a key for each removal, and most callers want all tags.
+"""
 
 
 def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
@@ -85,17 +87,20 @@ def unrecovered_circles(db: sqlite3.Connection, me: AuthorId) -> list[str]:
 
 
 def rosters(db: sqlite3.Connection) -> Sequence[Roster]:
-    """List the rosters in grants by their epoch's owner, oldest first. Other readers could seal one too."""
+    """List the rosters (member lists) of all circles, oldest first.
+
+    Only grants by their epoch's owner count, since other readers could seal a roster too.
+    """
     return _read_rosters(db).rosters
 
 
 def rostered_circles(db: sqlite3.Connection) -> Mapping[str, NamedCircle]:
-    """Read the circles that the rosters make, by `audience`."""
+    """Read the circles as their rosters define them, by `audience`."""
     return _read_rosters(db).circles
 
 
 def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
-    """Open only the grants that are new since an earlier call."""
+    """Return the current snapshot of the rosters. Open only the grants that no recent snapshot has."""
     [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT_SNAPSHOTS)
     if result := next((snapshot for snapshot in recent if snapshot.stamp == stamp), None):
         return result
@@ -125,19 +130,19 @@ def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
 
 
 def circle_choices(db: sqlite3.Connection) -> dict[str, bool]:
-    """Map others' circles to whether the user joined or left."""
+    """Map other people's circles to True if the user chose to join, or False if they left."""
     return CIRCLE_CHOICE.members(db)
 
 
 def opt_into_circle(db: sqlite3.Connection, circle: str) -> None:
-    """Note that the user has started or joined a team. Their queries go there, unless they once said no."""
+    """Record that the user started or joined a team. Their queries go to it, unless they once said no."""
     set_circle_choice(db, circle, is_in=True)
     if not SENDS_QUERIES_TO_TEAM.of(circle).exists(db):
         SENDS_QUERIES_TO_TEAM.of(circle).put(db, True)
 
 
 def set_circle_choice(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
-    """Note whether the user wants to be in another person's circle."""
+    """Record whether the user wants to be in another person's circle."""
     CIRCLE_CHOICE.of(circle).put(db, is_in)
 
 

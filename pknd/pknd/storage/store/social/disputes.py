@@ -1,4 +1,4 @@
-"""Refused removals in teams: those that this machine refused, and the user's own that members refused."""
+"""Disputed removals of team members: those that this machine refused, and the user's that others refused."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.storage.store.social.teams import team_from_root
 
 
 class RemovalRefusal(NamedTuple):
-    """Stale removals of `people` by `remover`. This machine first refused them at `time`, in ms."""
+    """Stale removals of `people` by `remover`, which this machine first refused at `time` (ms)."""
 
     circle: str
     remover: AuthorId
@@ -47,6 +47,7 @@ def people_refusing_changes(db: sqlite3.Connection, circle: str) -> set[AuthorId
 
 
 def set_refusing(db: sqlite3.Connection, circle: str, person: AuthorId, *, refuses: bool) -> None:
+    """Record whether a person's machine refuses this machine's last changes of a circle."""
     if refuses:
         REFUSING_MEMBERS.of(circle.encode(), person).put(db, True)
     else:
@@ -61,7 +62,10 @@ def forgotten_changes(db: sqlite3.Connection) -> dict[Cid, str]:
 
 
 def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]) -> None:
-    """Delete changes and all that know them. Their keys stay, so the records under them stay readable."""
+    """Delete changes from a team's log, with all later changes that build on them.
+
+    Their keys stay, so the records under those keys stay readable.
+    """
     for change in changes:
         FORGOTTEN_CHANGE.of(change).put(db, circle)
     for person in people_refusing_changes(db, circle):
@@ -78,7 +82,7 @@ def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]
 
 
 def forgotten_epoch_tags(db: sqlite3.Connection, circle: str) -> list[bytes]:
-    """List the epochs of a circle whose changes were forgotten."""
+    """List the tags of a circle's epochs whose changes were forgotten."""
     rows = db.execute(
         "SELECT tag FROM circle_key JOIN epoch USING (tag)"
         " WHERE circle = ? AND change NOT IN (SELECT id FROM circle_change)",

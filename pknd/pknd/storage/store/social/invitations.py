@@ -1,4 +1,4 @@
-"""Invitations made here, and those of others that are being accepted."""
+"""Storage of the invitations created on this machine, and of received ones that are being accepted."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ _MAX_LISTED_JOINS = 10
 
 @value_class
 class SavedInvitation:
-    """An invitation with its history. `own`: made here. Times are in ms.
+    """A stored invitation with its history. `own` means created on this machine. Times are in ms.
 
-    `person` is the guest who was admitted, or the inviter who admitted this person, at the time `joined_at`.
-    `end_reason` says why a received invitation is not tried any more. `is_secret_sent`: its secret was sent.
-    An invitation link has its `circle` once that is known. An own one works while its `basis` holds.
+    `person` is the guest who was admitted, or the inviter who admitted the user, at `joined_at`. `end_reason`
+    says why a received invitation is not tried any more.
+
+    An invitation link has its `circle` once that is known. `basis` is a hash of the events that disable older
+    links, such as removals. The user's own link works while that hash is unchanged.
     """
 
     number: int
@@ -39,7 +41,7 @@ class SavedInvitation:
 
     @property
     def content(self) -> Invitation:
-        """Read the text."""
+        """The invitation, parsed from its `text`."""
         return read_invitation(self.text)
 
 
@@ -60,7 +62,7 @@ def find_invitation(db: sqlite3.Connection, number: int) -> SavedInvitation | No
 def save_invitation(
     db: sqlite3.Connection, text: str, *, own: bool, petname: str | None, now: int
 ) -> SavedInvitation:
-    """Save an invitation. One that was received before begins again."""
+    """Save an invitation. If it was saved before, reset its time and `end_reason`, so it is tried again."""
     db.execute(
         "INSERT INTO invitation (text, own, made, petname) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (text)"
         " DO UPDATE SET made = ?3, petname = coalesce(?4, petname), ended = NULL",
@@ -71,7 +73,7 @@ def save_invitation(
 
 
 def mark_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
-    """Note who joined by an invitation. Return False if it is gone, or another person used it."""
+    """Record who joined by an invitation. Return False if it is deleted, or another person used it."""
     cursor = db.execute(
         "UPDATE invitation SET person = ?1, name = ?2, joined = coalesce(joined, ?3), ended = NULL"
         " WHERE number = ?4 AND coalesce(person, ?1) = ?1",
@@ -90,7 +92,7 @@ def invitations_used_after(db: sqlite3.Connection, after: int) -> list[SavedInvi
 def set_invitation_circle(
     db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None
 ) -> None:
-    """Note the circle of an invitation link."""
+    """Record the circle of an invitation link. A link from an introduction makes it a team of two."""
     db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
     if (saved := find_invitation(db, number)) and (offer := ACCEPTED_OFFER.of(saved.content.pin)).exists(db):
         offer.remove(db)
@@ -98,18 +100,18 @@ def set_invitation_circle(
 
 
 def mark_team_of_two(db: sqlite3.Connection, circle: str) -> None:
-    """Note that an introduction made a team. The user's queries do not go there."""
+    """Record that a team began with an introduction. The user's queries do not go to it."""
     TEAM_OF_TWO.of(circle).put(db, True)
     SENDS_QUERIES_TO_TEAM.of(circle).put(db, False)
 
 
 def mark_secret_sent(db: sqlite3.Connection, number: int) -> None:
-    """Note that the inviter is about to get the secret, and may have admitted us from now on."""
+    """Record that the inviter is about to get the secret, and from now on may have admitted the user."""
     db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
 
 
 def mark_invitation_ended(db: sqlite3.Connection, number: int, reason: str) -> None:
-    """Note why a received invitation is not tried any more."""
+    """Record why a received invitation is not tried any more."""
     db.execute("UPDATE invitation SET ended = ? WHERE number = ?", (reason, number))
 
 

@@ -1,4 +1,7 @@
-"""The lists of leads that partners have given, and the leads whom only a query shows (SPEC, Leads)."""
+"""Storage of leads, the second-degree contacts that peers name (SPEC, Leads).
+
+It has the list from each partner's device, and the hidden leads, whose items only a query shows.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.leads import LeadList
 
 _MAX_DEVICES = 16
-"""Lists of one partner: as many devices as a person can have at a time."""
+"""Limit on the lists kept for one partner: as many devices as a person can have at a time."""
 _HAS_PUBLIC_ITEM = (
     "SELECT 1 FROM record INDEXED BY record_period"
     " WHERE wire AND scope = x'' AND author = ? AND period > 0 AND head AND shown LIMIT 1"
@@ -50,7 +53,7 @@ def remove_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:
 
 
 def hidden_leads(db: sqlite3.Connection) -> set[AuthorId]:
-    """Return the authors whom only a query shows: leads, and former ones whose records may still be here."""
+    """Return the authors whom only a query shows: leads, and former leads whose records may remain."""
     return {author for (author,) in db.execute("SELECT author FROM lead")}
 
 
@@ -61,7 +64,7 @@ def is_hidden_lead(db: sqlite3.Connection, author: AuthorId) -> bool:
 def plan_lead_hiding(
     db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
 ) -> tuple[set[AuthorId], set[AuthorId]]:
-    """Find the leads that are yet to be hidden, and the hidden ones who are now `known` or were met."""
+    """Return the leads to hide, and the hidden leads to show because they are now `known` or were met."""
     hidden = hidden_leads(db)
     if not (hidden or leads):
         return set(), set()
@@ -72,7 +75,7 @@ def plan_lead_hiding(
 def update_hidden_leads(
     db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
 ) -> None:
-    """Carry out `plan_lead_hiding`."""
+    """Hide new leads, and stop hiding those who are now `known` or were met."""
     to_hide, to_show = plan_lead_hiding(db, leads, known)
     db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in to_hide])
     unhide_leads(db, to_show)

@@ -1,4 +1,4 @@
-"""The places of this machine's mailboxes, and its notes on their files."""
+"""Storage of the addresses of this machine's mailboxes, and of what it knows about their files."""
 
 from __future__ import annotations
 
@@ -13,7 +13,12 @@ from pknd.storage.store.settings import MAILBOX_STATUS, UNREAD_WORK
 
 @value_class
 class SavedMailbox:
-    """Until `circle` is known, the team is that of the `invitation`, or has the typed `name`."""
+    """A mailbox's address and health, as a row of table `mailbox`. Its fields are named like the columns.
+
+    Until `circle` is known, the team is that of the `invitation`, or has the `name` that the user typed.
+    `removal_vanished` means that the letter with a pending removal of a member has disappeared from the
+    mailbox.
+    """
 
     number: int
     address: str
@@ -23,20 +28,20 @@ class SavedMailbox:
     invitation: str | None = None
     removal_vanished: bool = False
     move: Cid | None = None
-    """The last move after which this place was current."""
+    """The team's last change of mailbox address after which this address was current."""
     left_at: int = 0
     is_replaced: bool = False
-    """The team has left this place, and the user has named the new one."""
+    """The team has left this address, and the user has entered the new one."""
     failing_since: int = 0
     failure: str = ""
-    """The kind of the `problem`, if it is the storage's."""
+    """The kind of the `problem`, if the mailbox's storage caused it."""
     problem: str = ""
     advice: str = ""
     refusals: int = 0
     """Failed logins in a row."""
     refused_at: int = 0
     confirmed: Cid | None = None
-    """The last update after which this place was known to be the team's."""
+    """The last update after which this address was known to be the team's."""
 
 
 def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:
@@ -61,11 +66,12 @@ def remove_mailbox(db: sqlite3.Connection, number: int) -> None:
 
 
 def saved_file_entries(db: sqlite3.Connection, mailbox: int) -> Iterator[tuple[str, bytes]]:
+    """Return the name and the encoded entry of each known file of a mailbox."""
     return db.execute("SELECT name, entry FROM mailbox_file WHERE mailbox = ? ORDER BY rowid", (mailbox,))
 
 
 def save_file_entries(db: sqlite3.Connection, mailbox: int, entries: Mapping[str, bytes | None]) -> None:
-    """Write the notes on some files. None deletes one."""
+    """Store the encoded entries of a mailbox's files, by file name. None deletes an entry."""
     db.executemany(
         "DELETE FROM mailbox_file WHERE mailbox = ? AND name = ?", [(mailbox, name) for name in entries]
     )

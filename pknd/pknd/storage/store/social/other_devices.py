@@ -50,7 +50,7 @@ def adopt_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> b
 
 
 def adopt_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_own: bool) -> bool:
-    """Take keys and losses of trust from a recovery record, and tell whether anything was new.
+    """Adopt the keys and losses of trust in a recovery record, and tell whether anything was new.
 
     Only this device's own state grants trust. Another may be a thief's, and that trust would persist.
     """

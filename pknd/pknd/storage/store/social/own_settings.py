@@ -12,16 +12,16 @@ from pknd.storage.store.records.removed_devices import is_void, removed_devices
 
 
 class StoredSetting(NamedTuple):
-    """A stored setting. `last_local_value` is the local value at the last check, to detect changes."""
+    """A stored setting. `last_local_value` is its value at the last check, to detect changes."""
 
     setting: OwnSetting
     last_local_value: bytes
     received: int | None
-    """None if it was signed in this home."""
+    """The time of its arrival, or None if it was signed in this home."""
 
 
 def has_met_other_device(db: sqlite3.Connection) -> bool:
-    """Tell whether this device has ever admitted or met another one of the user."""
+    """Tell whether this device has ever admitted or met another of the user's devices."""
     return db.execute("SELECT 1 FROM own_setting LIMIT 1").fetchone() is not None
 
 
@@ -35,6 +35,7 @@ def stored_settings(db: sqlite3.Connection) -> dict[str, StoredSetting]:
 
 
 def setting_blocks(db: sqlite3.Connection) -> list[bytes]:
+    """Return the encoded records of all shared settings."""
     return [block for (block,) in db.execute("SELECT block FROM own_setting")]
 
 
@@ -46,7 +47,7 @@ def save_setting(db: sqlite3.Connection, stored: StoredSetting) -> None:
 
 
 def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> list[StoredSetting]:
-    """Take back the trust and the petnames that a thief may have given; return all void settings.
+    """Undo the trust and petnames that a removed, perhaps stolen, device set. Return all void settings.
 
     A loss of trust stays, since it may have been the user's last act on that device.
     """

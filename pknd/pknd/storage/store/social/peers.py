@@ -10,14 +10,16 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 
 MAX_ADDRESSES = 8
-"""Addresses at which a peer was met, the latest first. Others are told the first of them."""
+"""Limit on the stored addresses at which a peer was met, latest first. Others are told the first."""
 MAX_PEERS = 10_000
 SavedAddressBook = dict[str, tuple[str, int | None]]
-"""The origin and the last success of each address."""
+"""Map of each of a peer's addresses to its origin and the time of its last success."""
 
 
 @value_class
 class PeerRow:
+    """A known device, as a row of table `peer`. `found_via` says how it was first discovered."""
+
     device: DeviceId
     author: AuthorId | None
     addresses: tuple[str, ...]
@@ -59,7 +61,7 @@ def record_connection(
     version: str,
     now: int,
 ) -> None:
-    """Note an authenticated connection, with the device's dialable `address` if known."""
+    """Record an authenticated connection, with the device's dialable `address` if known."""
     peer = get_peer(db, device)
     addresses = list(peer.addresses) if peer is not None else []
     if address is not None:
@@ -81,7 +83,7 @@ def record_connection(
 def record_sign_of_life(
     db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, version: str | None = None
 ) -> None:
-    """Note a sign of life that came without a connection, as through a mailbox."""
+    """Record a sign of life that arrived without a connection, such as through a mailbox."""
     db.execute(
         "INSERT INTO peer (device, author, found, last_seen, version) VALUES (?1, ?2, 'inbound', ?3, ?4)"
         " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version)"
@@ -123,7 +125,7 @@ def save_public_address(
 def record_disconnection(
     db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
 ) -> None:
-    """Note a closed connection, and add its bytes to the totals."""
+    """Record a closed connection, and add its bytes to the totals."""
     db.execute(
         "UPDATE peer SET last_seen = ?, rtt_ms = coalesce(?, rtt_ms), bytes_in = bytes_in + ?,"
         " bytes_out = bytes_out + ? WHERE device = ?",
@@ -140,7 +142,7 @@ def record_violation(
     ban_duration_ms: Callable[[int], int],
     forgiven_after_ms: int,
 ) -> int:
-    """Note a protocol violation, and return when the peer's ban ends (ms since 1970).
+    """Record a protocol violation, and return when the peer's ban ends (ms since 1970).
 
     `ban_duration_ms` maps the number of faults to a duration. The count resets after `forgiven_after_ms`.
     """

@@ -18,7 +18,7 @@ from pknd.storage.store.social.own_settings import has_met_other_device
 
 @value_class
 class Opinion:
-    """An opinion. `trust` is trusted, blocked, or none after a withdrawal."""
+    """The user's opinion of a person. `trust` is "trusted", "blocked", or "none" after a withdrawal."""
 
     trust: str
     petname: str | None
@@ -67,7 +67,7 @@ def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
 
 
 def mark_petname_chosen(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
-    """Note that the user typed a petname. Others come from claimed names."""
+    """Record that the user typed a petname. Other petnames come from the names that people claim."""
     CHOSEN_NAME.of(author).put(db, petname)
 
 
@@ -83,7 +83,10 @@ def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
 
 @value_class
 class Claims:
-    """An author's name and vouches. They hold under this `stamp`, from `since` to before `until` (ms)."""
+    """An author's claimed name and the people they vouch for, as a cache entry.
+
+    It is valid while the author's `stamp` is unchanged, from `since` to before `until` (ms).
+    """
 
     stamp: bytes
     since: float
@@ -95,7 +98,7 @@ class Claims:
 def read_claims(
     db: sqlite3.Connection, cached: Mapping[AuthorId, Claims], *, now: int
 ) -> dict[AuthorId, Claims]:
-    """Read all authors' claims at `now` (ms since 1970). It keeps the `cached` ones that still hold."""
+    """Read all authors' claims at `now` (ms since 1970), reusing the `cached` ones that are still valid."""
     claims_by_author = {}
     for author, stamp in db.execute("SELECT author, stamp FROM claim_stamp"):
         claims = cached.get(author)
@@ -173,7 +176,7 @@ def authors_by_device_prefix(db: sqlite3.Connection, prefix: str) -> list[Author
 
 
 def device_block(db: sqlite3.Connection, device: DeviceId) -> bytes | None:
-    """Return a device's `device` record, if held."""
+    """Return a device's encoded `device` record, if it is stored."""
     row = db.execute(
         "SELECT record.block FROM device JOIN record ON record.id = device.record WHERE device.device = ?",
         (device,),
@@ -187,7 +190,7 @@ def device_record_id(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
 
 
 def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
-    """Return the `known_authors` without the leads of whom the user has seen nothing but search results."""
+    """Return the `known_authors`, except leads whom the user has seen only in search results."""
     hidden = db.execute(
         "SELECT author FROM lead EXCEPT SELECT author FROM person"
         " EXCEPT SELECT author FROM supplied WHERE opened EXCEPT SELECT author FROM record"

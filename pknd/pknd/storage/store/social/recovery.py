@@ -1,4 +1,4 @@
-"""The user's state for recovery records, and its restoration from them."""
+"""The user's opinions and keys as recovery records back them up, and their restoration from those records."""
 
 from __future__ import annotations
 
@@ -33,18 +33,20 @@ _ID_PREFIX_BYTES = 8
 _MAX_RECORDS_READ = 64
 """Only the newest recovery records are read, since they repeat older keys and opinions."""
 _MAX_SERIES_RECORDS = 32
-"""Records per series. With the growing wait between records, this limits a loop of trust changes to one an
-hour."""
+"""Limit on the recovery records in one series.
+
+With the growing wait between records, this limits a loop of trust changes to one an hour.
+"""
 _SERIES_KEPT = 2
 """The previous series stays, since the current one's first record may not have spread yet."""
 
 
 @value_class
 class RecoveryProgress:
-    """A recovery of the user's records from friends. Times are in ms since 1970.
+    """The progress of recovering the user's records from friends. Times are in ms since 1970.
 
     This device's recovery records count up to `began`. `applied_state_time` is the restored state's time, or
-    0 until one is complete. `restored_at` is the time of the last restoration, or 0.
+    0 until a state is complete. `restored_at` is the time of the last restoration, or 0.
     """
 
     began: int
@@ -65,9 +67,10 @@ def begin_recovery(db: sqlite3.Connection, now: int) -> None:
 
 
 def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
-    """Note that another of the user's devices supplied the state, which ends the wait for friends.
+    """Record that another of the user's devices supplied the state, which ends the wait for friends.
 
-    A recovery `by_words` stays on record, since the author's secret has yet to leave the disk.
+    A recovery from the recovery words (`by_words`) stays on record, since the author's secret key has yet to
+    leave the disk.
     """
     if by_words:
         _mark_applied(db, now)
@@ -76,7 +79,10 @@ def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> 
 
 
 def mark_rollback_detected(db: sqlite3.Connection, time: int) -> None:
-    """Note an unknown recovery record that this device signed at `time` (ms), which proves a rollback."""
+    """Record that this device signed a recovery record at `time` (ms) that it no longer knows.
+
+    That proves that the home was rolled back.
+    """
     db.execute(
         "INSERT INTO recovery (one, began) VALUES (1, ?1) ON CONFLICT DO UPDATE SET began = max(began, ?1)",
         (time,),
@@ -112,7 +118,7 @@ def own_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Record]:
 
 
 def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
-    """List the unreplaced ones, newest first."""
+    """List the ids of the user's recovery records that no other replaces, newest first."""
     records = own_recovery_records(db, me)
     replaced = _replaced_ids(records)
     return [record.id for record in records if record.id not in replaced]
@@ -138,8 +144,8 @@ def restore_state(
 ) -> bool:
     """Restore state from new recovery records, and tell whether keys or opinions changed.
 
-    `keys` open the records, and start with this device's. `now` is in ms since 1970. When `repairing`, local
-    opinions are a backup's, so those that the records lack were given up.
+    `keys` open the records, and start with this device's key. `now` is in ms since 1970. When `repairing`,
+    the local opinions come from a backup, so the user has given up any that the records lack.
     """
     if has_met_other_device(db):
         return _adopt_device_states(db, me, keys, now=now)
@@ -213,7 +219,7 @@ def forget_void_states(
 def _adopt_device_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
 ) -> bool:
-    """Take the newest whole state of each other device, and the one that this device has lost."""
+    """Adopt the newest complete state of each other device, and the state that this device has lost."""
     progress, changed = recovery_progress(db), False
     lost_until = -1 if progress is None else progress.began
     records = [

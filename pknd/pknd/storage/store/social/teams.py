@@ -1,4 +1,4 @@
-"""The changes and keys of circles with several admins."""
+"""Storage of the change logs and keys of circles with several admins."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pknd.storage.store.social.circles import add_epoch, rostered_circles, roste
 
 
 class _TeamSnapshot(NamedTuple):
-    """A team as read from so many `row_count`, of which the last has this number and stamp."""
+    """A cached team, built from `row_count` rows. `rowid` and `stamp` are those of the last row."""
 
     row_count: int
     rowid: int
@@ -29,13 +29,14 @@ class _TeamSnapshot(NamedTuple):
 
 
 def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
-    """Read a circle that has changes, from those that the user follows."""
+    """Read a team from the change log that the user follows, or return None if the circle has no log."""
     # Another device's choice may come before the changes.
     root = CONTINUATION_ROOT.of(circle).get(db)
     return (team_from_root(db, circle, root) if root else None) or team_from_root(db, circle, ORIGINAL)
 
 
 def choose_log_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
+    """Record which of a circle's change logs the user follows. `root` is that log's first change."""
     CONTINUATION_ROOT.of(circle).put(db, root)
 
 
@@ -44,7 +45,10 @@ def chosen_log_roots(db: sqlite3.Connection) -> dict[str, bytes]:
 
 
 def continuations(db: sqlite3.Connection) -> list[Team]:
-    """Read the continuations of all circles, followed or not, in the order of arrival."""
+    """Read the continuations of all circles, followed or not, in the order of arrival.
+
+    A continuation is a team's new beginning under another admin, with a change log of its own.
+    """
     rows = db.execute(
         "SELECT circle, root FROM circle_change WHERE root <> x'' GROUP BY circle, root ORDER BY min(rowid)"
     )
@@ -54,7 +58,7 @@ def continuations(db: sqlite3.Connection) -> list[Team]:
 
 
 def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
-    """Read the changes from one root. Only the rows that are new since an earlier call are decoded."""
+    """Read a team from the change log that begins at `root`. Decode only rows that are not yet cached."""
     first_row = db.execute(
         "SELECT stamp FROM circle_change WHERE circle = ? AND root = ? ORDER BY rowid LIMIT 1", (circle, root)
     ).fetchone()
@@ -68,7 +72,7 @@ def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | N
         " WHERE circle = ? AND root = ? AND rowid > ? ORDER BY rowid",
         (circle, root, base.rowid),
     ).fetchall()
-    # A repair copies rows unchecked. Members give a damaged change again.
+    # A repair copies rows unchecked. Skip a damaged change, since members will send it again.
     new_changes = [
         read_change(decode_record(block))
         for _, _, cid, block in rows
@@ -86,7 +90,7 @@ def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | N
 
 
 def teams(db: sqlite3.Connection) -> dict[str, Team]:
-    """Read all circles that have changes, by `audience`."""
+    """Read all circles that have a change log, by `audience`."""
     circles = db.execute("SELECT DISTINCT circle FROM circle_change").fetchall()
     return {circle: team for (circle,) in circles if (team := team_of(db, circle)) is not None}
 
@@ -101,7 +105,7 @@ def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
 
 
 def owned_roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
-    """Read a person's circles whose members their rosters still decide."""
+    """Read the circles of `owner` whose members are still decided by rosters, not by a change log."""
     circles = {name: circle for name, circle in rostered_circles(db).items() if circle.owner == owner}
     return {name: circle for name, circle in circles.items() if circle.admins and team_of(db, name) is None}
 
@@ -122,7 +126,7 @@ def add_changes(db: sqlite3.Connection, changes: Mapping[Change, bytes], *, root
 
 
 def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[bytes]:
-    """Read the `device` records of those who signed some changes."""
+    """Read the encoded `device` records of the devices that signed `changes`."""
     signers: dict[tuple[AuthorId, DeviceId], Cid] = {
         (change.author, change.by): change.id for change in changes
     }
@@ -133,18 +137,18 @@ def device_blocks(db: sqlite3.Connection, changes: Iterable[Change]) -> list[byt
 
 
 def change_arrival_times(db: sqlite3.Connection, circle: str) -> dict[Cid, int]:
-    """Read when each change of a circle came, in ms since 1970."""
+    """Read when each change of a circle was received, in ms since 1970."""
     return dict(db.execute("SELECT id, received FROM circle_change WHERE circle = ?", (circle,)))
 
 
 def change_arrival_time(db: sqlite3.Connection, change: Cid) -> int:
-    """Read when a change came, in ms since 1970; 0 if it is not held."""
+    """Read when a change was received, in ms since 1970, or 0 if it is not stored."""
     row = db.execute("SELECT received FROM circle_change WHERE id = ?", (change,)).fetchone()
     return 0 if row is None else int(row[0])
 
 
 def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: bytes, *, now: int) -> bool:
-    """Store the secret of a `key` or `epoch` change; return False if it is not that."""
+    """Store the secret of a `key` or `epoch` change. Return False if it does not match the change."""
     act, founder = log[change].act, log.changes[0].author
     if isinstance(act, Key) and act.hash == secret_hash(secret):
         key = epoch_key(secret, change)
@@ -168,7 +172,10 @@ def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
 
 @lru_cache(maxsize=512)
 def _recent_snapshots(first_stamp: int) -> deque[_TeamSnapshot]:
-    """Hold the last states of one circle in one database. A reader may be behind the writer."""
+    """Return the cache of one circle's last states in one database.
+
+    It keeps several, since a reading thread may be behind the writer.
+    """
     return deque(maxlen=3)
 
 

@@ -1,1 +1,1 @@
-"""Tables of the origins of own items: files, folders, imports, feeds and web pages."""
+"""Tables of the origins of the user's items: files, folders, imports, feeds and web pages."""

@@ -35,7 +35,7 @@ _DOWNLOADS = (
     f" WHERE kind = 'file' AND author = {OWNER_SQL} AND audience = 'private' AND expires NOT NULL)"
     " AS file CROSS JOIN link ON link.record = file.rowid"
 )
-"""SQL for the expiring versions of downloads. `target` is the entry."""
+"""SQL for the expiring versions of downloaded files. The column `target` is their feed entry."""
 _REMARKED_ITEMS = (
     "SELECT item FROM record WHERE kind IN ('comment', 'rating', 'tagging', 'share')"  # noqa: S608
     f" AND author = {OWNER_SQL} AND rowid NOT IN (SELECT rowid FROM record WHERE mark = '{WORDS}')"
@@ -61,9 +61,11 @@ _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 
 
 @value_class
 class StoredFeed:
-    """A feed, with times in ms. `every` is None for the default, and `due` once it has ended.
+    """A followed feed, as a row of table `feed`. Times are in ms.
 
-    A `problem` without `failures` tells of a move that pkn has not followed.
+    `every` is the refresh interval, or None for the default. `looked` is the last refresh. `due` is the next
+    one, or None once the feed has ended. A `problem` without `failures` reports a new address that pkn has
+    not followed.
     """
 
     number: int
@@ -85,7 +87,11 @@ class StoredFeed:
 
 @value_class
 class StoredEntry:
-    """An entry and its resulting version. See the schema."""
+    """A feed entry, with the item and the version (`record`) that were made from it.
+
+    `guid`, `address` and `digest` are digests of its id, URL and whole content. `is_listed` means that the
+    feed still has it.
+    """
 
     feed: int
     guid: bytes
@@ -169,7 +175,10 @@ def entries_by_url_digest(db: sqlite3.Connection, addresses: Collection[bytes]) 
 
 
 def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
-    """List expiring entries that the user wants, also those of a feed that she no longer follows."""
+    """List the expiring entries that the user wants to keep, also those of feeds no longer followed.
+
+    The user has remarked on each of them, or has remarked on or edited its download.
+    """
     rows = db.execute(
         f"SELECT DISTINCT item FROM record INDEXED BY record_head WHERE item IN ({_ITEMS_TO_KEEP}) AND head"  # noqa: S608
         f" AND author = {OWNER_SQL} AND kind = 'bookmark' AND audience = 'private' AND expires NOT NULL"
@@ -178,10 +187,10 @@ def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
 
 
 def downloads_to_prolong(db: sqlite3.Connection, device: bytes, *, now: int) -> list[tuple[Cid, int | None]]:
-    """List the downloads that would expire before their entry, each with the entry's date.
+    """List the downloads that would expire before their entry, each with the entry's expiry time.
 
     Some entries change every few hours. So the gap must exceed an eighth of the download's remaining time.
-    The computer that wrote a download has a day's start, so that two rarely write a version each.
+    The device that wrote a download has a day's head start, so that two devices rarely both write a version.
     """
     return db.execute(
         f"SELECT file.item, entry.expires FROM {_DOWNLOADS} CROSS JOIN item_state"  # noqa: S608
@@ -195,6 +204,7 @@ def downloads_to_prolong(db: sqlite3.Connection, device: bytes, *, now: int) -> 
 
 
 def record_prolonged_entry(db: sqlite3.Connection, version: Record) -> None:
+    """Point a feed entry to a new version of its item, with that version's expiry time."""
     values = (version.id, version.expires, version.item_id)
     db.execute("UPDATE feed_entry SET record = ?, expires = ? WHERE item = ?", values)
 
@@ -238,7 +248,7 @@ def put_entries(db: sqlite3.Connection, entries: Iterable[StoredEntry]) -> None:
 
 
 def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes, bytes]]) -> None:
-    """Replace the old keys of entries by new ones."""
+    """Replace the `guid` keys of a feed's entries, given as (old, new) pairs."""
     db.executemany(
         "UPDATE OR IGNORE feed_entry SET guid = ? WHERE feed = ? AND guid = ?",
         [(new, feed, old) for old, new in keys],
@@ -246,7 +256,7 @@ def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes
 
 
 def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[bytes], *, now: int) -> None:
-    """Note which entries a feed still has, and forget the others once their items have expired."""
+    """Record which entries a feed still has, and forget the others once their items have expired."""
     db.execute("UPDATE feed_entry SET listed = 0 WHERE feed = ?", (feed,))
     db.executemany(
         "UPDATE feed_entry SET listed = 1 WHERE feed = ? AND guid = ?", [(feed, guid) for guid in guids]
@@ -255,7 +265,7 @@ def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[b
 
 
 def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
-    """Count each feed's held entries, and the unread ones."""
+    """Map each feed to the number of its stored entries and the number of unread ones."""
     rows = db.execute(
         f"SELECT feed, count(*), sum({_IS_UNREAD}) FROM feed_entry AS record"  # noqa: S608
         " WHERE EXISTS (SELECT 1 FROM item_state WHERE item = record.item AND live) GROUP BY feed"
@@ -286,7 +296,7 @@ def feed_of(db: sqlite3.Connection, item: Cid) -> tuple[int, str] | None:
 
 
 def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
-    """Name the feed of an entry; None for other items."""
+    """Return the title of the feed that an entry is from, or None for other items."""
     if record.audience != "private" or not record.is_item:
         return None
     row = feed_of(db, record.item_id)
@@ -326,7 +336,7 @@ def enclosures_of(db: sqlite3.Connection, item: Cid) -> list[StoredEnclosure]:
 def put_transcript_addresses(
     db: sqlite3.Connection, feed: int, urls_by_guid: Mapping[bytes, Sequence[str]]
 ) -> None:
-    """Note the addresses of the transcripts of a feed's entries, which are named by their keys."""
+    """Store the transcript URLs of a feed's entries, given by each entry's `guid`."""
     db.executemany(
         "REPLACE INTO feed_transcript SELECT item, ? FROM feed_entry WHERE feed = ? AND guid = ?",
         [(json.dumps(urls), feed, guid) for guid, urls in urls_by_guid.items() if urls],
@@ -339,7 +349,7 @@ def transcript_addresses(db: sqlite3.Connection, item: Cid) -> list[str]:
 
 
 def forget_orphaned_entry_data(db: sqlite3.Connection) -> None:
-    """Forget the enclosures, transcripts and twins that are no longer here."""
+    """Forget the enclosures, transcript URLs and duplicate marks of items that are no longer stored."""
     db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
     for table in ("enclosure", "feed_transcript"):
         db.execute(f"DELETE FROM {table} AS own WHERE {_IS_ITEM_MISSING}")  # noqa: S608

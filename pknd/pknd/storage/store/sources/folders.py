@@ -1,4 +1,4 @@
-"""Followed folders, and which states of their files are known."""
+"""Storage of followed folders and of their files' stamps. A stamp is a hash of a file's path and state."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pknd.storage.store.settings import FOLDER_PAGES
 
 @value_class
 class FollowedFolder:
-    """A followed folder.
+    """A folder on disk whose changes are published automatically.
 
-    `audience` is the user's choice, and `default_audience` the default for files. Files are published after
-    `quiet_seconds`
-    seconds without a change. `is_mount` marks a mount point. With `as_pages` new notes become pages.
+    `audience` is the user's choice, and `default_audience` applies to files without one. Files are published
+    after `quiet_seconds` without a change. `is_mount` marks a mount point. With `as_pages` new notes become
+    pages.
     """
 
     path: Path
@@ -30,7 +30,7 @@ class FollowedFolder:
 
 
 def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
-    """List the followed folders by their paths."""
+    """List the followed folders, sorted by path."""
     rows = db.execute("SELECT number, path, audience, usual, rest, mount FROM followed_folder ORDER BY path")
     return [
         FollowedFolder(
@@ -46,7 +46,7 @@ def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
 
 
 def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterable[bytes]) -> None:
-    """Store or replace a folder and the known states of its files."""
+    """Store or replace a folder and the stamps of its files."""
     unfollow_folder(db, folder.path)
     db.execute(
         "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",
@@ -73,13 +73,13 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
 
 
 def known_stamps(db: sqlite3.Connection, path: Path) -> set[bytes]:
-    """Return the known states of a folder's files."""
+    """Return the stamps of the files in a folder that were imported or left out."""
     rows = db.execute("SELECT stamp FROM followed_file WHERE folder = ?", (_folder_number(db, path),))
     return {stamp for (stamp,) in rows}
 
 
 def add_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> None:
-    """Note states of files; nothing if the folder is no longer followed."""
+    """Store stamps of a folder's files. Do nothing if the folder is no longer followed."""
     number = _folder_number(db, path)
     if number is not None:
         rows = [(number, stamp) for stamp in stamps]
@@ -87,7 +87,7 @@ def add_stamps(db: sqlite3.Connection, path: Path, stamps: Iterable[bytes]) -> N
 
 
 def forget_stamps(db: sqlite3.Connection, path: Path, stamps: Collection[bytes]) -> None:
-    """Forget states that no file has any more."""
+    """Forget stamps that match no file any more."""
     number = _folder_number(db, path)
     db.executemany(
         "DELETE FROM followed_file WHERE folder = ? AND stamp = ?", [(number, stamp) for stamp in stamps]

@@ -1,4 +1,7 @@
-"""Items whose file has become another item. Others keep them until the file's folder is retracted."""
+"""Former items of source files that are now published as other items.
+
+Other people keep a former item until the file's folder is retracted.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.storage.store.settings import LEFT_ITEM
 
 
 def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None:
-    """Note the present items of files that become other items. Call this before `source` is changed."""
+    """Remember the current items of files that become other items.
+
+    Call this before table `source` changes.
+    """
     items = [(os.fsencode(path), item) for path, item in files]
     rows = select_in(
         db, "SELECT path, item FROM source WHERE path IN", [encoded_path for encoded_path, _ in items]

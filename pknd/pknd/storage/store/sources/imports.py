@@ -13,12 +13,12 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
 
 MAX_REMEMBERED_IMPORTS = 10
-"""Imports whose items are remembered."""
+"""Number of recent imports whose items are remembered."""
 
 
 @value_class
 class LastImport:
-    """An import's start in ms, its arguments, and its new items that are still held, unordered."""
+    """An import's start time in ms, its arguments, and its new items that are still stored, unordered."""
 
     began: int
     paths: tuple[Path, ...]
@@ -42,7 +42,7 @@ def last_import(db: sqlite3.Connection) -> LastImport | None:
 
 
 def begin_import(db: sqlite3.Connection, began: int, paths: Iterable[Path]) -> int:
-    """Note an import, forget the oldest, and return the new number."""
+    """Record a new import, forget the oldest, and return the new import's number."""
     number = db.execute(
         "INSERT INTO import_run (began, paths) VALUES (?, ?)", (began, _encode_paths(paths))
     ).lastrowid
@@ -53,7 +53,7 @@ def begin_import(db: sqlite3.Connection, began: int, paths: Iterable[Path]) -> i
 
 
 def add_imported_items(db: sqlite3.Connection, number: int, items: Sequence[Cid]) -> None:
-    """Note new items of an import, in the transaction that stores them."""
+    """Record new items of an import. Call this in the transaction that stores them."""
     insert_rows(db, "INSERT OR IGNORE INTO import_item (run, item)", 2, [(number, item) for item in items])
 
 
@@ -89,7 +89,7 @@ def import_roots_of(db: sqlite3.Connection, path: Path) -> list[Path]:
 
 
 def import_roots(db: sqlite3.Connection) -> list[Path]:
-    """List the arguments of recent imports."""
+    """List the files and folders that were given to recent imports."""
     roots = [root for (paths,) in db.execute("SELECT paths FROM import_run") for root in _decode_paths(paths)]
     return list(dict.fromkeys(roots))
 

@@ -1,4 +1,7 @@
-"""Memory of the files and folders that were kept back. It holds hashes, and no path or text."""
+"""Memory of the files and folders that pkn kept back from publishing until the user confirms them.
+
+It stores hashes, and no path or text.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +16,15 @@ from typing import NamedTuple
 from pknd.storage.store.rows import select_in
 
 MAX_ROWS = 300_000
-"""Rows of a home. The oldest go first, and a scan adds those again whose files are still there."""
+"""Limit on the rows of a home. The oldest go first, and a scan adds them again if their files remain."""
 MAX_CONTENTS_PER_PATH = 10
-"""Contents of one path, so that a growing log file pushes out no other file."""
+"""Limit on the contents remembered for one path, so that a growing log file evicts no other file."""
 HASH_BYTES = 12
 
 
 class Reason(StrEnum):
+    """The reason why a file was kept back."""
+
     IGNORED = "ignored"
     SECRET = "secret"  # noqa: S105
     TEMPLATE = "template"  # An ignored file whose copies are meant to be filled in.
@@ -28,13 +33,18 @@ class Reason(StrEnum):
 
 
 class Extent(StrEnum):
+    """The kind of thing that was kept back: a file, a folder file by file, or a folder as a whole."""
+
     FILE = "file"
     FOLDER = "folder"  # Its files are remembered too.
     TREE = "tree"  # It is remembered as a whole.
 
 
 class KeptBackFile(NamedTuple):
-    """One content of a file that was kept back, or a folder."""
+    """One content of a file that was kept back, or a folder.
+
+    `place` is the hash of its path. A "yes" is the user's confirmation that it may get more readers.
+    """
 
     place: bytes
     content: bytes  # Empty if it was not read, or tells nothing.
@@ -80,13 +90,14 @@ def known_file_states(db: sqlite3.Connection, path_hashes: Sequence[bytes]) -> s
 
 
 def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], now: int) -> None:
+    """Store rows of kept-back files, and delete the oldest beyond the limits."""
     if not rows:
         return
     known_paths = select_in(
         db, "SELECT DISTINCT place FROM kept_back WHERE place IN", [row.place for row in rows]
     )
     paths_to_trim = [(path_hash, MAX_CONTENTS_PER_PATH) for (path_hash,) in known_paths]
-    # A renamed file takes its identity along.
+    # A renamed file keeps its identity, so the rows of its old path lose it.
     db.executemany(
         "UPDATE kept_back SET identity = NULL, state = NULL WHERE identity = ? AND place <> ?",
         [(row.identity, row.place) for row in rows] if has_kept_back_files(db) else [],
@@ -120,10 +131,10 @@ def release_kept_back(
     identity: bytes | None = None,
     contents: Iterable[bytes] = (),
 ) -> None:
-    """Let the file or folder at a place go on with `audience`. Its `contents` had a yes.
+    """Stop keeping back the file or folder at a path, now that it may go to `audience`.
 
-    Its other contents stay known, since a checkout may bring them back. If its `identity` is given, an
-    earlier file of this path stays known too.
+    The user has confirmed `contents`. The file's other contents stay known, since a checkout may bring them
+    back. If its `identity` is given, an earlier file of this path stays known too.
     """
     still_applies = "reason = 'narrower' AND audience = :audience"
     values = {"place": path_hash, "audience": audience, "identity": identity}
@@ -138,9 +149,10 @@ def release_kept_back(
 
 
 def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes, str]]) -> None:
-    """Release files that are published now, given as (path, digest, audience). Call it before `put_sources`.
+    """Release files that are being published, given as (path, digest, audience).
 
-    A version that only repeats its file's last digest did not read the file, and so is no yes.
+    Call this before `put_sources`. A version that only repeats its file's last digest did not read the file,
+    and so confirms nothing.
     """
     for path, digest, audience in files if has_kept_back_files(db) else ():
         path_hash = hash_path(path)
@@ -152,7 +164,7 @@ def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes,
 
 
 def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Let another database know what was kept back, if both have the table."""
+    """Copy the table `kept_back` to another database, if both have it."""
     table_query = "SELECT 1 FROM sqlite_master WHERE name = 'kept_back'"
     if source.execute(table_query).fetchone() and target.execute(table_query).fetchone():
         target.executemany(

@@ -1,4 +1,4 @@
-"""Own items that are served as feeds to other programs on this machine (SPEC, On disk)."""
+"""Feeds of the user's items that are served to other programs on this machine (SPEC, On disk)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class StoredServedFeed:
-    """A served feed. `filter_json` is its JSON filter, and `created_at` is in ms."""
+    """A served feed. `secret` is part of its address, and `created_at` is in ms."""
 
     number: int
     secret: str
@@ -31,7 +31,7 @@ def served_feed_by_secret(db: sqlite3.Connection, secret: str) -> StoredServedFe
 
 
 def serve_feed(db: sqlite3.Connection, secret: str, filter_json: str, *, now: int) -> StoredServedFeed:
-    """Serve a feed under an address with a secret; the same choice keeps its address."""
+    """Serve a feed under an address with a secret. A filter that is served already keeps its address."""
     row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE choice = ?", (filter_json,)).fetchone()  # noqa: S608
     if row is None:
         row = db.execute(

@@ -1,7 +1,8 @@
 """Feeds and entries that come from the user's other devices (SPEC, Devices, Feeds).
 
-Two devices that are apart each make an item of one entry. Each then shows the one that it had first, and the
-twin expires unseen. Deleting it could destroy a comment that is still on its way.
+Two devices that are not connected each make an item of the same entry. Each then shows the item that it had
+first, and the duplicate (in table `feed_twin`) expires unseen. Deleting it could destroy a comment that has
+not arrived yet.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from pknd.storage.store.sources.feeds import (
 
 
 def follow_feed(db: sqlite3.Connection, feed: StoredFeed) -> StoredFeed:
-    """Store a new feed, with those of its entries that are here already."""
+    """Store a new feed, and link it to those of its entries that are stored already."""
     feed = replace(feed, first_url=feed.first_url or feed.url)
     feed = replace(feed, number=add_feed(db, feed))
     query = "SELECT rowid, block FROM record WHERE feed_url IN (?, ?) ORDER BY time"
@@ -84,12 +85,13 @@ def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
 
 
 def touched_duplicates(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
+    """List the (duplicate, shown item) pairs whose duplicate the user edited, remarked on or deleted."""
     query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
     return db.execute(query).fetchall()
 
 
 def prefer_touched_duplicates(db: sqlite3.Connection) -> None:
-    """Let the item that the user has worked on stand for its entry. If she has worked on both, both show."""
+    """Show the duplicate that the user has worked on in place of its twin, or both if both were worked on."""
     for pair in touched_duplicates(db):
         db.execute("DELETE FROM feed_twin WHERE twin = ?", pair[:1])
         if not db.execute(f"SELECT {IS_TOUCHED_BY_USER.format('?')}", pair[1:]).fetchone()[0]:

@@ -20,17 +20,17 @@ from pknd.storage.store.sources.former_items import forget_former_item, remember
 from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.standalone import forget_standalone
 
-# Prefix of the settings that mark retracted files. They hold hashes, since path and text must be erased.
+# Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
 _MARK_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
 
 
 @value_class
 class SourceFile:
-    """A file as it was read.
+    """A file on disk, as it was when it was read.
 
-    `digest` covers content and metadata. `content` covers only the content, and is empty without one or None
-    until noted. `names` are aliases and titles for links.
+    `digest` covers content and metadata. `content` is a digest of the content alone. It is empty if there is
+    no content, and None until it is computed. `names` are aliases and titles for links.
     """
 
     path: Path
@@ -81,13 +81,13 @@ def sources_without_content_hash(db: sqlite3.Connection, *, limit: int) -> list[
 
 
 def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
-    """Return a file's audience, or None if its item is not held."""
+    """Return the audience of a file's item, or None if the item is not stored."""
     row = db.execute(f"SELECT coalesce(audience, 'public') FROM {STATE_OF_ITEM}", (source.item,)).fetchone()  # noqa: S608
     return None if row is None else str(row[0])
 
 
 def imported_items_linking_to(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, str]]:
-    """List (item, audience) of the items from files that link to an item."""
+    """List (item, audience) of the items that were published from files and link to `item`."""
     return [
         (Cid(other), audience)
         for other, audience in db.execute(
@@ -106,7 +106,7 @@ def path_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 
 
 def source_paths_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
-    """Return the paths of `sources_below`."""
+    """Return the encoded paths of the sources below a folder."""
     rows = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
     return {path for (path,) in rows}
 
@@ -206,7 +206,7 @@ def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) ->
 
 
 def is_maybe_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
-    """Tell whether `mark_maybe_retracted` has marked this path or content."""
+    """Tell whether a file's path or content is marked as possibly retracted."""
     return any(mark.exists(db) for mark in _mark_settings(file, DOUBTED_SOURCE))
 
 
@@ -231,7 +231,7 @@ def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
 
 
 def copy_retraction_marks(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Let another database know which files were retracted, or may have been."""
+    """Copy the marks of retracted and possibly retracted files to another database."""
     for family in (RETRACTED_SOURCE, DOUBTED_SOURCE):
         for hex_key, value in family.members(source).items():
             family.of(hex_key).put(target, value)
@@ -269,6 +269,8 @@ def _encode_names(names: Sequence[str]) -> str | None:
 
 
 def _mark_settings(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
+    """Return the settings that mark a file, keyed by hashes of its path, digest and content."""
+
     def mark(kind: bytes, data: bytes) -> Setting[bytes]:
         return family.of(blake2b(data, digest_size=_MARK_BYTES, person=kind).digest())
 

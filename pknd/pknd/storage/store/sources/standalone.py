@@ -1,4 +1,4 @@
-"""Files that the user has published by name. They are no attachments, whichever note shows them."""
+"""Files that the user published explicitly. They never count as attachments, even if a note shows them."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from pknd.storage.store.sources.source_files import source_paths_below
 
 
 def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]]:
-    """Collect the names and titles of items outside of an audience that were taken from earlier readers."""
+    """Return the (file name, title) of the items outside `audience` that earlier readers have lost."""
     rows = db.execute(
         "SELECT DISTINCT old, item_state.name, item_state.title FROM moved"
         " CROSS JOIN record ON record.rowid = moved.record CROSS JOIN item_state USING (item)"
@@ -22,7 +22,10 @@ def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[
 
 
 def file_names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
-    """Collect the file names of an audience's items, or of all. Nothing else is left of an upload's paths."""
+    """Return the file names of an audience's items, or of all audiences if None.
+
+    Nothing else is left of an upload's paths.
+    """
     rows = db.execute(
         "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
         " WHERE audience = coalesce(?, audience) AND live AND item_state.name NOT NULL",

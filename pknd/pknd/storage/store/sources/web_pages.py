@@ -1,4 +1,4 @@
-"""Readable texts of the web pages behind own bookmarks. Only the user's devices get them."""
+"""Saved texts of the web pages that the user has bookmarked. Only the user's devices get them."""
 
 from __future__ import annotations
 
@@ -39,6 +39,7 @@ def saved_page(db: sqlite3.Connection, record: Record) -> SavedPage | None:
 
 
 def page_of_version(db: sqlite3.Connection, record: Record) -> SavedPage | None:
+    """Read the web page from the hidden records of exactly this version of a bookmark."""
     return decode_saved_page(
         hidden_record.record.extra for hidden_record in hidden_records(db, record.item_id, record.id)
     )
@@ -55,7 +56,7 @@ def web_page_text(db: sqlite3.Connection, record: Record) -> str | None:
 
 
 def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int:
-    """Count the bookmarks whose web page a device has saved, and this one lacks."""
+    """Count the bookmarks whose web page `device` has saved, but this device does not have."""
     rows = db.execute(
         "SELECT block FROM record WHERE head AND item IN (SELECT item FROM record"
         " WHERE kind = 'bookmark' AND author = ? AND signer = ? AND has_page_sketch)",
@@ -66,8 +67,11 @@ def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int
 
 
 def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
-    """Return the stems of a bookmark's web page that count here: those of its text, or the claim of an author
-    within the horizon or in a circle."""
+    """Return the stems by which search finds a bookmark's web page.
+
+    They come from the saved text. Without it, the sketch in the record is used if the author is within the
+    horizon or in a circle, and is not doubted.
+    """
     if not has_page(record):
         return None
     if isinstance(record.body, Item) and (text := web_page_text(db, record)) is not None:
@@ -78,13 +82,13 @@ def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
 
 
 def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
-    """Let the background reader index the bookmarks of authors who entered or left the horizon."""
+    """Queue the bookmarks of authors who entered or left the horizon for the background indexer."""
     for author in authors:
         _reindex(db, "kind = 'bookmark' AND author = ?", author)
 
 
 def on_page_part_stored(db: sqlite3.Connection, hidden: Record) -> None:
-    """Index a bookmark again whose text arrives after it."""
+    """Index a bookmark again when a part of its saved web page arrives after it."""
     if PAGE_FIELD in hidden.extra and hidden.author == OWNER.get(db):
         _reindex(db, "item = ?", hidden.item_id)
 
