@@ -1,4 +1,4 @@
-"""Wiring of people and circles."""
+"""Creation and wiring of the services for people and circles."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from pknd.storage.wiring import StorageWing
 
 
 async def open_social(storage: StorageWing) -> SocialWing:
-    """Found the user's identity if it is new, finish what the last run left, and read whom they trust."""
+    """Start the social subsystem, and load the people whom the user trusts.
+
+    First write the records of a new identity, and resume an unfinished device removal or recovery.
+    """
     env, settings = storage.env, storage.config.config
     await env.store.write(lambda db: write_founding_records(db, env, settings.name))
     await env.store.write(lambda db: OWNER.put(db, env.keys.author))
@@ -27,8 +30,10 @@ async def open_social(storage: StorageWing) -> SocialWing:
 
 
 class SocialWing:
+    """Container of the services for people, circles, recovery and the user's settings."""
+
     circles: CircleService
-    """Made by the network wing, because its commands talk to peers."""
+    """The circle commands. The network wing creates them, because they talk to peers."""
     roles: RoleCommands
 
     def __init__(self, storage: StorageWing) -> None:
@@ -41,7 +46,7 @@ class SocialWing:
         config.computed_default = self._computed_default
 
     def _computed_default(self, key: str) -> str | None:
-        """Give the value that holds for a setting which is not set."""
+        """Return the computed default of a setting that the user has not set, or None if it has none."""
         view = self.people.view
         if key == "give_leads":
             return "true" if view.leads_by_default else "false"

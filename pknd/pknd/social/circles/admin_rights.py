@@ -32,7 +32,7 @@ def find_new_admins(db: sqlite3.Connection, view: PeopleView) -> list[tuple[str,
 
 
 def grant_admin_rights(db: sqlite3.Connection, view: PeopleView) -> None:
-    """Note each circle's new admins in the database, and let their changes to others' items take effect."""
+    """Store each circle's new admins in the database, and let their changes to others' items take effect."""
     for audience, person in find_new_admins(db, view):
         apply_admin(db, audience, person, None, set())
 

@@ -27,6 +27,7 @@ from pknd.social.trust.view import PeopleView
 
 
 def validate_circle_name(typed_name: str) -> str:
+    """Return a circle's name in normalised form. Raise DomainError if it is invalid or reserved."""
     name = normalize("NFC", " ".join(typed_name.split()))
     if not is_circle_name(name) or name.startswith("-"):
         raise DomainError(
@@ -40,6 +41,7 @@ def validate_circle_name(typed_name: str) -> str:
 
 
 def validate_member_name(typed_name: str) -> str:
+    """Return a member's name in normalised form. Raise DomainError if it is invalid or reserved."""
     name = normalize("NFC", " ".join(typed_name.split()))
     if not name or name != member_name(name) or name.casefold() in RESERVED_NAMES:
         raise DomainError(

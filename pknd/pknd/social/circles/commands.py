@@ -50,9 +50,9 @@ class CircleCommands:
         sync_members: Callable[[str], Awaitable[set[AuthorId]]],
         notify_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
         ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
-        # Takes the records that former members left in a circle's mailbox.
+        # Stores the records that former members left in a circle's mailbox.
         ingest_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
-        # Names the computers of these people that refuse a change for its date.
+        # Returns warnings about these people's devices that refuse a change because of its date.
         clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
     ) -> None:
         self._sync_members, self._notify_admins, self._ask_for_copies = (
@@ -67,7 +67,7 @@ class CircleCommands:
     async def circles(self, *, with_counts: bool = True) -> Circles:
         """List the user's circles by name, then those the user could join.
 
-        If `with_counts`, count items too.
+        If `with_counts`, count their items too.
         """
         view = self._people.view
 
@@ -99,6 +99,7 @@ class CircleCommands:
         return await self._env.store.read(describe_all)
 
     async def circle(self, ref: str, *, count_copies: bool = True) -> Circle:
+        """Describe the circle named `ref` in detail, with its online members, links and items at risk."""
         view = self._people.view
         online = self._people.online() | {view.me}
         circle = await self._env.store.read(lambda db: find_any_circle(db, view, ref))
@@ -118,6 +119,7 @@ class CircleCommands:
     async def requested_people(
         self, request: CircleRequest, *, allow_blocked: bool = False
     ) -> list[AuthorId]:
+        """Look up the people whom a request names. Raise DomainError if it names none."""
         if not request.people:
             raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
         view = self._people.view
@@ -126,6 +128,7 @@ class CircleCommands:
         )
 
     async def describe_latest(self, circle: AnyCircle) -> Circle:
+        """Build the control API's description of a circle from its latest known state."""
         view = self._people.view
         latest = view.circles.get(circle.id) or view.joinable_circles.get(circle.id) or circle
         return await self._env.store.read(lambda db: describe_circle(db, view, latest))
@@ -148,13 +151,16 @@ class CircleCommands:
         return set() if records is None else await self.announce_change(circle.id, records)
 
     async def roster_date_warnings(self, circle: str) -> list[str]:
-        """Warn of members who refuse a new roster for its date. A team's log has no dates that decide."""
+        """Return warnings about members who may refuse a new roster because of its date.
+
+        A team gets none, since dates decide nothing in its log.
+        """
         view = self._people.view
         if circle in view.teams:
             return []
         members, read = view.members(circle), self._env.store.read
         warnings = self._clock_warnings(members)
-        # In a release that took the original of a corrected roster, that outranks this one.
+        # An older release may keep a corrected roster's misdated original, which outranks the new roster.
         if (await read(ROSTER_CORRECTED_AT.of(circle).get) or 0) > self._env.now() and (
             outdated := await read(lambda db: people_without_ability(db, members, Ability.CORRECTED_ROSTERS))
         ):
@@ -165,6 +171,7 @@ class CircleCommands:
         return warnings
 
     async def announce_change(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
+        """Send a change's records, and sync the circle and its sections. Return the members reached."""
         await self._people.on_circles_changed(records)
         await self._people.release_circle_keys([circle])
         reached_members = await self._sync_members(circle)
@@ -176,4 +183,5 @@ class CircleCommands:
 
 
 def reload_circle(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
+    """Read a circle's current state from the store. Return `circle` itself if the store lacks it."""
     return known_circle(db, circle.id) or circle

@@ -1,4 +1,7 @@
-"""The user's removals that no other member is known to have. A mailbox's storage could hide them."""
+"""Tracking of the user's removals of members that no other member is known to have received.
+
+A mailbox's storage could hide these removals.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.storage.store.social.teams import team_of
 
 
 def unconfirmed_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
-    """Find the unconfirmed removals from a team or section since the team has had a mailbox."""
+    """Map the user's unconfirmed removals from a team or section to the people removed.
+
+    Only removals made since the team first had a mailbox count.
+    """
     parent_team = team_of(db, team.followed_team_id) if team.followed_team_id else team
     if parent_team is None or not parent_team.mailbox_hint or me not in team.people or len(team.people) == 1:
         return {}

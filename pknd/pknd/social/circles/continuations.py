@@ -181,7 +181,10 @@ def takeover_warnings(
 
 
 def find_offer(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
-    """Find a person's offer to become the new admin of the circle named `ref`."""
+    """Find a person's offer to become the new admin of the circle named `ref`.
+
+    Return None if there is no offer, or if several people made one.
+    """
     matches = _filter_by_name(view, ref, continuation_offers(db, view.me, view.blocked))
     # Offers by several people are ambiguous.
     return matches[-1] if len({offer.owner for offer in matches}) == 1 else None
@@ -193,17 +196,17 @@ def continuation_to_join(
     """Find the version of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
 
     A circle gets another version, with its own member list, when a member takes it over as new admin.
-    `will_confirm` means the user will be asked to confirm, so a name that also fits the current version may
-    switch.
+    `will_confirm` means that the user will be asked to confirm, so a name that also fits the current version
+    may switch.
     """
     offer, current_matches = find_offer(db, view, ref), _match_current_circles(view, ref)
     if "/" in ref:
         variant = next(reversed(_filter_by_name(view, ref, _other_variants(db, view.me))), None)
         return offer or (variant if will_confirm or not current_matches else None)
-    # Somebody whom an admin has added means that admin's circle, and may not have seen the offer.
+    # A user whom an admin has added means that admin's circle, and may not have seen the offer.
     if any(circle.admins and circle.id in view.joinable_circles for circle in current_matches):
         return None
-    # The name alone gives no further person what the user writes.
+    # A bare name selects the offer only if no further person could then read what the user writes.
     if offer is not None and all(
         circle.id == offer.id and offer.people <= circle.people for circle in current_matches
     ):

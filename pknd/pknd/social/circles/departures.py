@@ -152,7 +152,7 @@ def lacks_admin_right(db: sqlite3.Connection, record: Record) -> bool:
 def _listable_record_ids(
     db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, include_withheld: bool
 ) -> list[Cid]:
-    """List the ids of a person's encrypted records that may stay valid after their removal or demotion.
+    """List the ids of the encrypted records of `person` that may stay valid after removal or demotion.
 
     Include hidden records if `include_withheld`. Skip those that lack a needed admin permission, unless
     `is_admin`.
@@ -220,7 +220,10 @@ def pending_departures(
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Hide or show the records of former members, as the circles' admins decided."""
+    """Hide or show the records of former members, as the circles' admins decided.
+
+    Return True if records that were refused earlier must be fetched again.
+    """
     needs_refetch = False  # True if records that were refused earlier must be fetched again.
     for (person, circle), records in pending_departures(db, view).items():
         if records is None:
@@ -254,6 +257,7 @@ def _tags_before_reader_role(circle: AnyCircle, person: AuthorId) -> list[bytes]
 
 
 def _departure_digest(circle: AnyCircle, person: AuthorId, records: list[Record]) -> bytes:
+    """Hash the inputs that decide which of a person's records are hidden, to detect a change in them."""
     if (tags := _tags_before_reader_role(circle, person)) is not None:
         return digest_of(records) + b"reader" + sha256(b"".join(tags)).digest()
     return digest_of(records) + (b"void" if person in circle.never_seated else b"")

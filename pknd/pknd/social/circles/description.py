@@ -76,7 +76,7 @@ def describe_circle(
 
 
 def with_presence(db: sqlite3.Connection, circle: Circle, online: frozenset[AuthorId]) -> Circle:
-    """Add who is online, and when each of the others was last heard."""
+    """Copy a circle's description, marking online members and adding when the others were last heard."""
     heard_times = last_heard_times(db)
 
     def add_presence(member: CircleMember) -> CircleMember:

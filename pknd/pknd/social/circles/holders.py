@@ -25,6 +25,7 @@ class SharedFile(NamedTuple):
 
     @property
     def holders(self) -> set[AuthorId]:
+        """The members other than the author who have a copy."""
         return {member for member, _ in self.copies} - {self.content.author}
 
 

@@ -132,7 +132,7 @@ class ParticipationCommands(CircleCommands):
         if variant := await store.read(
             lambda db: continuations.continuation_to_join(db, view, ref, will_confirm=request.ask)
         ):
-            # In a script, the full name is the yes.
+            # In a script, typing the full name counts as confirmation.
             yes = request.yes or (not request.ask and continuations.names_only_other_variant(view, ref))
             return await self._switch_to_variant(variant, yes=yes)
         if team := await store.read(lambda db: find_refusing_team(db, view, ref)):
@@ -151,7 +151,7 @@ class ParticipationCommands(CircleCommands):
         description = await self.describe_latest(circle)
         if view.me in circle.admins and not had_left:
             return description
-        # Also if the list here has the user: the one without them may be on its way.
+        # Notify the admins even if the local list has the user, since a list without them may be on its way.
         state = await self._notify_admins(circle, Seat(circle.id, back=True))
         admin = membership(circle).approver_name(view)
         if state is JoinState.ADMITTED:

@@ -19,7 +19,7 @@ _MAX_ALERTS = 5
 
 def needs_admin_to_rejoin(circle: AnyCircle, person: AuthorId) -> bool:
     """Tell whether a person is a former member, who needs an admin to rejoin and cannot use an invitation."""
-    # The guest of a removed admin never was one, unless an admin has removed them too.
+    # A removed admin's guest was never a member, and so counts only if an admin has removed them too.
     return person in circle.former and not (person in circle.never_seated and person in circle.voided)
 
 

@@ -32,7 +32,7 @@ from pknd.storage.environment import Environment
 
 
 class RoleCommands:
-    """The command `pkn circle role`."""
+    """Implementation of the command `pkn circle role`."""
 
     def __init__(self, env: Environment, people: PeopleCallbacks, circles: CircleService) -> None:
         self._env, self._people, self._circles = env, people, circles
@@ -61,7 +61,7 @@ class RoleCommands:
         warnings: list[str] = []
 
         def write_roles(db: sqlite3.Connection, members: Membership) -> list[Record]:
-            # The comparison before this may have changed the members, or the user's own role.
+            # The sync before this may have changed the members, or the user's own role.
             members.check_admin(view)
             check_section_writable(db, view, circle.id)
             current = reload_circle(db, circle)
@@ -155,6 +155,7 @@ def _confirm_if_risky(
 def _describe_role_change(
     db: sqlite3.Connection, view: PeopleView, circle: AnyCircle, person: AuthorId, role: str, *, now: int
 ) -> Iterator[str]:
+    """Yield messages about the effects of giving `person` a role. `circle` is the state before that."""
     name = view.join_names([person])
     if role == WRITER:
         yield f"{name} is a writer, who adds and edits pages"
@@ -172,10 +173,9 @@ def _describe_role_change(
 def _describe_section_roles(
     view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed_ids: set[str]
 ) -> Iterator[str]:
-    """Yield messages about a person's role in a team's sections, after they got `role` in the team.
+    """Yield messages about the role of `person` in the sections of a team, after they got `role` in the team.
 
-    Name the sections where the role changed too (ids in `changed_ids`), and those where they keep a higher
-    role.
+    Name the sections where the role changed too (`changed_ids`), and those where they keep a higher role.
     """
     name = view.join_names([person])
     for section in view.sections_of(team.id):

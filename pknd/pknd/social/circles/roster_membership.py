@@ -169,7 +169,7 @@ class RosterMembership:
             members = {**circle.last.members, add.person: circle.last.start}
             names = {add.person: add.name} if add.name else {}
             return JoinState.ADMITTED, write_roster(db, env, circle.name, members, new_key=False, names=names)
-        # Only the user decides to leave earlier programs behind.
+        # Only the user may decide to cut off members who run an older release.
         if people_without_ability(db, circle.people | {add.person}, Ability.TEAM_LOG):
             return JoinState.FULL, None
         if env.store.pause.is_active:
@@ -218,7 +218,7 @@ class RosterMembership:
         return b"%d" % self.circle.last.membership.joined.get(me, 0)
 
     def _checked_name(self) -> str:
-        """Return the circle's name."""
+        """Return the circle's name. Raise DomainError if the circle has just become a team."""
         if self.circle.has_changes:  # It has just switched to several admins.
             raise conflict_error(f"{self.circle.name} has just changed", "try again")
         return self.circle.name

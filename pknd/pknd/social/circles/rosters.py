@@ -85,8 +85,8 @@ def write_roster(
         new_key |= previous.is_forked
         min_key_number = max(min_key_number, previous.last.start)
     farewell = [] if previous is None else write_farewell_roster(db, env, previous, members, membership)
-    # Callers pass `new_key` for a new key when a person leaves, or joins without access to earlier items.
-    # Any other key than that of the last roster may be known to somebody who has left since.
+    # Callers pass `new_key` when a person leaves, or joins without access to earlier items. Any other key
+    # than that of the last roster may be known to a person who has left since.
     if (
         new_key
         or previous is None
@@ -97,11 +97,10 @@ def write_roster(
         stored_epochs = epochs_of(db, me, circle)
     epoch, key_numbers = stored_epochs[0].key, {} if previous is None else previous.epochs
     number = key_numbers.get(epoch.tag, next_key_number(previous))
-    # Keys are numbered. `members` gives each person's oldest key, and no one gets keys below
-    # `min_key_number`.
+    # Keys are numbered. `members` gives each person's oldest key, and all start at `min_key_number` or later.
     first_common_key = max([min_key_number, *members.values()])
     nonce = env.random_bytes(NONCE_BYTES)
-    # A full grant has no room for both. Members get the older keys one by one, too.
+    # A grant has no room for both the names and all earlier keys. Members also get those keys one by one.
     max_earlier_keys = (
         EARLIER_KEYS - (len("/".join(member_names.values()).encode()) + _NAMES_FIELD_BYTES) // KEY_BYTES
     )
@@ -310,6 +309,7 @@ def key_grants_for_device(
 
 
 def _owner_grant_blocks(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
+    """Yield the owner's latest grants of a key, encoded, each after the record of its signing device."""
     for grant in latest_grants(db, owner, tag):
         if (block := device_block(db, grant.by)) is not None:
             yield block

@@ -93,9 +93,7 @@ def check_section_writable(db: Connection, view: PeopleView, audience: str) -> N
 
 
 def stale_members_message(view: PeopleView, section: AnyCircle, stale_members: frozenset[AuthorId]) -> str:
-    """Explain that a section is read-only until the people in `stale_members`, who are not in its team, are
-    removed.
-    """
+    """Explain that a section is read-only until `stale_members`, who are not in its team, are removed."""
     team, admins = audience_label(view, followed_team(section) or ""), section.admins - stale_members
     stale_names = (
         f"{view.join_names(stale_members)}, who {'is' if len(stale_members) == 1 else 'are'} not in {team}"
@@ -109,6 +107,8 @@ def stale_members_message(view: PeopleView, section: AnyCircle, stale_members: f
 
 
 def stale_member_alerts(view: PeopleView) -> list[Alert]:
+    """Build an alert for each of the user's sections that still lists people who are not in its team."""
+
     def alert(section: AnyCircle, stale_members: frozenset[AuthorId]) -> Alert:
         base_alert = Alert("circle-waiting", stale_members_message(view, section, stale_members))
         step = NextStep(Step.CONTINUE_CIRCLE, {"circle": circle_label(view, section)})

@@ -28,7 +28,7 @@ def write_section(
     audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
     set_circle_choice(db, audience, is_in=True)
     save_sync_time(db, audience, env.now())
-    # The seats know `followed_team_id`, so no member ever holds the section as a plain circle.
+    # The members are added after `Follows`, so no member ever stores the section as a plain circle.
     return TeamWriter(db, env, audience).finish(
         Add(me, names.get(me, ""), admin=True),
         Follows(team.id),

@@ -51,7 +51,7 @@ _NOT_CONNECTED_WARNING = "no member is connected; they learn of it when this com
 
 
 class CircleService(SectionCommands, ParticipationCommands):
-    """The `pkn circle` commands."""
+    """Service with the `pkn circle` commands. It adds the admins' commands to those that it inherits."""
 
     async def create(self, name: str, request: CircleRequest) -> Circle:
         """Create a circle with the user as its owner."""
@@ -76,7 +76,7 @@ class CircleService(SectionCommands, ParticipationCommands):
                 raise conflict_error(
                     f"{name!r} is the name of a team that you founded", "choose another name"
                 )
-            # One of this name may have been deleted: its earlier epochs are not for the new members.
+            # A circle of this name may have been deleted. Its earlier epochs are not for the new members.
             number = next_key_number(rostered_circles(db).get(audience))
             opt_into_circle(db, audience)
             members = dict.fromkeys(people if len(people) <= MAX_MEMBERS else (), number)
@@ -133,7 +133,7 @@ class CircleService(SectionCommands, ParticipationCommands):
                 f"{view.join_names(unreached_admins)} may still admit guests; repeat this when "
                 "they are online"
             )
-        # Under a roster only the computer that made a link knows it, and nobody is told.
+        # In a circle with a roster, only the device that made a link knows it, and no peer is notified.
         if (
             view.me not in reached_members
             and len(await self._env.store.read(lambda db: devices_of(db, view.me))) > 1

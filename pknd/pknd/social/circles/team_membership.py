@@ -155,7 +155,7 @@ class TeamMembership:
 
         `agent` is the version string of their pkn. The list is empty unless that version is 0.1 or 0.2.
         """
-        # Newer programs get the keys with the log.
+        # Newer releases get the keys with the log.
         return self.team.readable_by(person) if lacks_ability(agent, Ability.TEAM_LOG) else []
 
     def invitations(self, db: Connection, me: AuthorId, now: int) -> list[Link]:
@@ -198,7 +198,7 @@ class TeamMembership:
         """Add an invited guest, unless the circle is full."""
         people = self.team.people | {add.person}
         ends_rosters = needs_legacy_rosters(self.team) and len(people) - 1 > MAX_MEMBERS
-        # Only the user decides to leave earlier programs behind.
+        # Only the user may decide to cut off members who run an older release.
         if len(people) > MAX_PEOPLE or (
             ends_rosters and people_without_ability(db, people, Ability.TEAM_LOG)
         ):
@@ -326,6 +326,7 @@ def confirmation_error(
 
 
 def _confirm_outdated_members(db: Connection, view: PeopleView, team: Team) -> None:
+    """Raise a DomainError that asks the user to confirm, if members' pkn is too old for a team's log."""
     if outdated := people_without_ability(db, team.members, Ability.TEAM_LOG):
         raise confirmation_error(
             f"{view.join_names(outdated)} would get nothing new of {team.name} until they update pkn",

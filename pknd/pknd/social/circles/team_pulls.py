@@ -46,7 +46,7 @@ _MAX_TAKEOVER_OFFERS = 16
 
 
 class Sender(Protocol):
-    """A connected peer, or the signer of a mailbox's letter."""
+    """The source of a team's changes: a connected peer, or the signer of a mailbox's letter."""
 
     @property
     def author(self) -> AuthorId: ...
@@ -69,7 +69,7 @@ class PullResult:
     """The result of syncing a team's member list and keys from a peer.
 
     `has_new_data` is True if changes or keys arrived. `is_up_to_date` is True if the list is now known to be
-    up to date.
+    current.
     """
 
     has_new_data: bool = False
@@ -115,7 +115,7 @@ def ingest_pull_reply(
     """Store the member changes and keys that a peer sent for a circle.
 
     `is_requested` means that the user asked for this circle, so the limit on stored circles does not apply.
-    `baseline_log` is an earlier log, for answers that count as simultaneous.
+    `baseline_log` is an earlier log to check the changes against, for replies that count as simultaneous.
     """
     me, now, old_team = env.keys.author, env.now(), team_of(db, reply.circle)
     if peer.author != me and peer.author in read_stale_members(db, old_team):
@@ -143,7 +143,7 @@ def ingest_pull_reply(
     if peer.author != me and peer.author in read_stale_members(db, Team(log, {})):
         return PullResult()
     new_changes = log.changes[len(stored_log.changes) :]
-    # An own device gives only what the user has chosen, whose founder may be unknown here.
+    # Another device of the user sends only the root that the user chose. Its founder may be unknown here.
     if root != followed_root and peer.author != me and not _can_store_offer(db, log, followed_root):
         return PullResult()
     add_changes(db, {change: reply.changes[change] for change in new_changes}, root=root, now=now)
@@ -199,6 +199,7 @@ def people_to_notify(db: sqlite3.Connection, env: Environment, team: Team) -> tu
 def _judge_changes(
     db: sqlite3.Connection, env: Environment, peer: Sender, log: ChangeLog, changes: list[Change]
 ) -> Judgement:
+    """Decide which of a peer's changes extend `log`, and which are refused."""
     if peer.author == env.keys.author:
         # The other device may not have heard yet that the user forgot them.
         forgotten = forgotten_changes(db)
@@ -214,7 +215,7 @@ def is_informed_peer(db: sqlite3.Connection, env: Environment, team: Team, peer:
     seats = [seat for seat, _ in team.log.seats(peer)]
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
     if is_out_of_sync(db, env, team) and peer not in team.admins:
-        # An own change that came back after a restore has arrived later than it was made.
+        # The user's own change that came back after a restore has an arrival time later than its date.
         since, arrivals = (
             max(last_sync_time(db, team.id), env.now() - MAX_SYNC_AGE_MS),
             change_arrival_times(db, team.id),

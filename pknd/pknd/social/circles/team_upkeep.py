@@ -31,18 +31,13 @@ def save_sync_time(db: sqlite3.Connection, circle: str, now: int) -> None:
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within_ms: float = MAX_SYNC_AGE_MS) -> bool:
-    """Tell whether `time` is at most `within_ms` ms from `now`, and not before the last restore of a
-    backup.
-    """
+    """Tell whether `time` is at most `within_ms` from `now`, and not before the last restore of a backup."""
     rollback = last_rollback(db)
     return abs(now - time) <= within_ms and (rollback is None or _is_after(time, rollback.time, now))
 
 
 def _is_after(time: int, event_time: int, now: int) -> bool:
-    """Tell whether `time >= event_time`.
-
-    Also return True if `event_time` is implausibly far in the future.
-    """
+    """Tell whether `time >= event_time`, or `event_time` is implausibly far in the future."""
     # An event far in the future is a clock error, and is ignored.
     return time >= event_time or event_time > now + MAX_SYNC_AGE_MS
 
@@ -84,7 +79,8 @@ def find_intruders(
     counts only if `time` equals `received` and this machine already had the team then.
     """
     arrivals = change_arrival_times(db, team.id)
-    # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
+    # A thief can backdate changes. A device that had the circle at the time of the loss goes by arrival
+    # alone.
     last_arrival = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
     # Only changes between the device's loss and its removal count.
     suspect_ids = [
@@ -118,6 +114,10 @@ def run_upkeep(db: sqlite3.Connection, env: Environment, circle: str) -> list[Re
 
 
 def _pending_upkeep_acts(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
+    """List the automatic changes that the user still has to write as a team's admin.
+
+    They repeat changes that only rosters have, finalise the loss of the user's devices, and remove intruders.
+    """
     if me not in team.admins:
         return []
     # Another device of the founder may have written rosters before it heard of the changes.
@@ -131,7 +131,7 @@ def _pending_upkeep_acts(db: sqlite3.Connection, me: AuthorId, team: Team, now: 
             and (saved_loss := LOST_DEVICE.of(device).get(db))
         ):
             time, received, removal_time = saved_loss
-            # A final loss voids all that it does not know.
+            # A final loss voids all changes by that device that it does not know.
             if _is_after(last_sync_time(db, team.id), removal_time, now):
                 acts.append(Lost(loss.retraction, final=True))
                 acts += map(

@@ -137,6 +137,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
 
 
 def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Alert]:
+    """Yield an admin's alerts about blocked members, and about people whose addition became void."""
     for code, people, text in (
         ("circle-blocked", view.blocked & circle.people, f"blocked people read {name} until you remove them"),
         (
@@ -151,6 +152,7 @@ def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[A
 
 
 def _truncated_authors(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
+    """List a circle's present and former members whose older records this machine does not keep."""
     return sorted(
         all_floors(db).keys()
         & view.all_time_colleagues
@@ -165,7 +167,10 @@ def _all_withheld_work(db: sqlite3.Connection, view: PeopleView, circle: str) ->
 def unread_mailbox_work(
     db: sqlite3.Connection, view: PeopleView, circle: str, mailbox: int = 0
 ) -> list[Contribution]:
-    """List the work that former members left in one mailbox or all. The store gets it once accepted."""
+    """List the changes that former members left in the mailbox with this number, or by default in all.
+
+    The store gets these changes only once an admin accepts them.
+    """
     contributions, people = {}, view.former_members(circle) - view.blocked
     lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
     for audience, sealed_id, author, kind, item, title in chain(*lists):
@@ -193,7 +198,7 @@ def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[Author
         for stored in withheld_records(db, author)
     )
     in_circle = (record for record in records if record.audience == circle and record.kind in _WORK_KINDS)
-    # No admin can accept the others.
+    # Skip the records that no admin can accept.
     acceptable = [
         record
         for record in in_circle

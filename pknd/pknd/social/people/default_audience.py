@@ -1,6 +1,6 @@
 """Settings as users type and see them, with a circle's name in `default_audience`.
 
-The file has the circle's `audience`, so that another circle of that name never takes its place.
+The settings file has the circle's id instead, so that another circle of that name never takes its place.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _SETTING_KEY = "default_audience"
 
 @value_class
 class UserSettings:
-    """The settings for the faces."""
+    """Settings service for the API and the web interface. It translates between circle names and ids."""
 
     file: ConfigFile
     people: CurrentView

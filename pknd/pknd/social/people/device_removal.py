@@ -1,4 +1,4 @@
-"""Removal of an own device that was stolen, lost or given away."""
+"""Removal of one of the user's devices that was stolen, lost or given away."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ from pknd.storage.store.sources.web_pages import count_missing_pages
 
 
 class PeerSync(Protocol):
-    """The synchronisation, as far as a removal needs it."""
+    """The methods of the record sync service that a device removal needs."""
 
     def progress(self) -> Progress: ...
 
@@ -51,7 +51,7 @@ class PeerSync(Protocol):
 
 
 class TeamSync(Protocol):
-    """The exchange of circles' changes."""
+    """The methods of the service that syncs circles' member changes, as a device removal needs them."""
 
     async def compare(self, circle: str) -> set[AuthorId]: ...
 
@@ -59,7 +59,7 @@ class TeamSync(Protocol):
 
 
 class DeviceRemoval:
-    """Writer of device retractions."""
+    """Service that removes one of the user's devices, by signing a retraction of its key."""
 
     def __init__(
         self, env: Environment, people: People, devices: Devices, peer_sync: PeerSync, team_sync: TeamSync
@@ -71,8 +71,9 @@ class DeviceRemoval:
         self._team_sync = team_sync
 
     async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice:
-        """Retract a device's key, and begin new epochs. For one that is removed already, list the records of
-        it that were found since.
+        """Revoke a device's key, and replace the circle keys that it knows.
+
+        If the device is already removed, add its newly found records to the list of those that stay valid.
 
         Raises:
             DomainError: no such device, this one, missing or wrong words, or records are still arriving.
@@ -121,6 +122,7 @@ class DeviceRemoval:
         )
 
     def _loss_warnings(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
+        """Yield warnings about the articles, feeds and team members that removing `device` would lose."""
         view, advice = self._people.view, "update pkn there, and let the two computers meet first"
         if pages := count_missing_pages(db, view.me, device):
             yield f"this computer lacks {count(pages, 'article')} saved on it: {advice}"
@@ -146,7 +148,10 @@ class DeviceRemoval:
             )
 
     async def _check_caught_up(self, target: OwnDevice) -> None:
-        """Friends delete the records that this machine cannot list."""
+        """Raise DomainError if some of the user's records may not have arrived here yet.
+
+        Friends delete the removed device's records that this machine cannot list.
+        """
         view = self._people.view
         if missing := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
             names = ", ".join(audience_label(view, circle) for circle in missing)
@@ -165,7 +170,10 @@ class DeviceRemoval:
     def _write_removal(
         self, db: sqlite3.Connection, key: Ed25519Key, device: DeviceId, cutoff: Cutoff
     ) -> tuple[RemovalPlan, list[Record]]:
-        """Do all of it in one transaction, so that no key is made for people whom the thief let in."""
+        """Store a device's removal and rotate the keys. Return the plan and the records to send.
+
+        All happens in one transaction, so that no key is made for people whom the thief let in.
+        """
         env, me, now = self._env, self._env.keys.author, self._env.now()
         plan, earlier_removal = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
         roster_intruders, decryption_keys = (
@@ -194,7 +202,10 @@ class DeviceRemoval:
 
 
 def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) -> dict[str, set[AuthorId]]:
-    """Find the people whom void rosters added to each circle. Later rosters may have copied them."""
+    """Map circle ids to the people whom the rosters in `void_ids` added.
+
+    Later rosters may have copied these people.
+    """
     members: dict[str, set[AuthorId]] = defaultdict(set)
     added: dict[str, set[AuthorId]] = defaultdict(set)
     for roster in rosters(db):

@@ -24,11 +24,11 @@ _MIN_ID_DIGITS = 4
 _THIS_DEVICE_REF = "this"
 
 _UNSEEN_ALERT_MS = 31 * 86_400_000
-"""Longer than a holiday."""
+"""Time without a connection after which a device raises an alert. It is longer than a holiday."""
 
 
 class Devices:
-    """The machines that belong to the user."""
+    """Service that lists and renames the user's devices."""
 
     def __init__(self, env: Environment, is_connected: Callable[[DeviceId], bool]) -> None:
         self._env = env
@@ -50,7 +50,7 @@ class Devices:
         ]
 
     async def save_default_name(self) -> None:
-        """Store this device's name, so that a backup knows it on another host."""
+        """Store this device's name if it has none yet, so that a backup knows it on another host."""
         await self._env.store.write(lambda db: name_if_unnamed(db, self._env.keys.device))
 
     async def rename_device(self, ref: str, name: str) -> OwnDevice:

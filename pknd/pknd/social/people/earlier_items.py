@@ -13,12 +13,15 @@ from pknd.storage.store.news.arrivals import queue_arrivals
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, list_items
 
 INITIAL_NEWS_ITEMS = 5
-"""Items; `pkn news` prints a line for each of so many by one person."""
+"""Number of a newly trusted person's items that become news. `pkn news` prints a line for each."""
 _MAX_TITLES = 5
 
 
 def summarise_trusted_items(db: sqlite3.Connection, view: PeopleView, *, now: int) -> Readable:
-    """Count the items by kind, and name the newest; `now` in ms."""
+    """Summarise the user's items that trusted people can read: counts by kind, and the newest titles.
+
+    `now` is in ms.
+    """
     item_filter = ItemFilter(author=view.me, audience=TRUSTED, now=now)
     clause, values = filter_clauses(item_filter)
     rows = db.execute(
@@ -43,7 +46,7 @@ def trust_end_time(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def queue_newest_as_news(db: sqlite3.Connection, author: AuthorId, *, after: int, now: int) -> None:
-    """Make the newest items of a person news, as if they had just arrived; times in ms.
+    """Queue a person's newest items as news, as if they had just arrived. Times are in ms.
 
     Items from before `after` were news already, while the person was trusted.
     """

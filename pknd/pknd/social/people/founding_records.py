@@ -24,8 +24,8 @@ from pknd.storage.store.social.recovery import begin_recovery, own_recovery_reco
 def write_founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
     """Write the `device` record and the profile if they are missing or the name has changed.
 
-    A home whose keys are older than its database gets its name, and all else, from friends. Any other
-    home without a name asks for one later. Returns the records that were written.
+    A home whose keys are older than its database recovers its name, and all else, from friends. Any other
+    home without a name asks the user for one later. Return the records that were written.
 
     Raises:
         DomainError: the device must be joined but the author's secret is not here.
@@ -44,7 +44,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         ingest(db, record, now=now)
         written.append(record)
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
-        # They are older than this database, which was made anew from parts of another one.
+        # The recovery records are older than this database, which was rebuilt from parts of another one.
         begin_recovery(db, now)
     profile = current_record(db, keys.author, "profile")
     stored_name = (
@@ -66,7 +66,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         )
         ingest(db, record, now=now)
         written.append(record)
-    # Last: after a refused start this file would look like the rest of a lost database.
+    # Write this file last. After a refused start it would look like the remains of a lost database.
     block = device_block(db, keys.device)
     if block is not None and folder.is_dir():
         save_device_record(folder, block)

@@ -37,7 +37,7 @@ from pknd.storage.store.social.people import device_record_id
 from pknd.storage.store.social.teams import owned_roster_circles
 
 _REPAIRABLE_KINDS = ("profile", "vouch", "grant", DEPARTURE, "relayed", "copies", "recovery")
-# A roster of another own device would outrank this one's copies.
+# Grants of the user's other devices are included, since their rosters would outrank this device's copies.
 _FUTURE_RECORDS_SQL = (
     f"SELECT {COLUMNS} FROM record INDEXED BY record_kind WHERE kind = ? AND author = ? AND time > ?"  # noqa: S608
     " AND understood AND (signer = ? OR kind = 'grant') ORDER BY time, rowid"
@@ -60,7 +60,10 @@ def has_joined_after(db: sqlite3.Connection, device: DeviceId, time: int) -> boo
 
 
 def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Record]:
-    """Replace the user's records of a kind from the future. Return those to send. Raises like `redate`."""
+    """Replace the user's future-dated records of one kind with copies. Return the records to send.
+
+    Raise the same errors as `redate_item`.
+    """
     keys, now = env.keys, env.now()
     if kind == "device" and keys.author_key is not None:
         record = Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)
@@ -113,7 +116,10 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
 
 
 class _TimeCorrector:
-    """New times for those after `latest`. Equal times stay equal, since they join the parts of one act."""
+    """Mapping of timestamps after `latest` to new ones just after `start`.
+
+    Equal times stay equal, since they connect the parts of one act.
+    """
 
     def __init__(self, start: int, latest: int) -> None:
         self._start, self._latest = start, latest
@@ -129,7 +135,10 @@ class _TimeCorrector:
         )
 
     def correct_membership(self, roster: Roster, known_until: int) -> Membership:
-        """Date each joining as early as it can have been, so that another device's removal outranks it."""
+        """Return a roster's join and leave times, corrected.
+
+        Each join gets its earliest possible time, so that another device's removal outranks it.
+        """
         left = {person_mark: self.correct_time(time) for person_mark, time in roster.membership.left.items()}
         self._leave_times |= {(roster.circle, person_mark): time for person_mark, time in left.items()}
         joined = dict(roster.membership.joined)
@@ -143,7 +152,7 @@ class _TimeCorrector:
 def _previous_roster_time(
     db: sqlite3.Connection, original: StoredRecord, roster: Roster, well_dated_rosters: Sequence[Roster]
 ) -> int:
-    """Find the time of the circle's last rightly dated roster that was stored before this one."""
+    """Return the time of the circle's last correctly dated roster stored before `original`, or 0."""
     grants = (
         get_record(db, other.id) for other in reversed(well_dated_rosters) if other.circle == roster.circle
     )
@@ -170,7 +179,7 @@ def _reseal_roster(db: sqlite3.Connection, env: Environment, roster: Roster, mem
 def _failed_removals(db: sqlite3.Connection, circle: NamedCircle, after_row: int) -> frozenset[AuthorId]:
     """Find the members whom a release up to 0.6 failed to remove.
 
-    Its store refused the roster, and kept the departure under a key that no roster names.
+    That release's store refused the roster, and kept the departure under a key that no roster names.
     """
     rows = db.execute(
         "SELECT scope, block FROM record WHERE kind = ? AND author = ? AND audience = ? AND rowid > ?"

@@ -1,6 +1,6 @@
 """Repair of the user's records that a wrong clock dated over a day ahead, which peers refuse.
 
-A new edit alone would not do. Peers would lack its base, and a move from the future would outrank all later
+A new edit alone would not do. Peers would lack its base, and a future-dated move would outrank all later
 ones. So this device signs each record again with the present time, and deletes the original.
 """
 
@@ -57,11 +57,17 @@ _OWN_RECORDS_SQL = f"author = :me AND +kind IN ({_KINDS_SQL}) AND understood AND
 
 
 class IneffectiveCopy(Exception):
-    """A copy would have no effect. The transaction must end, or each try would leave further copies."""
+    """Error raised when a redated copy of a record would have no effect.
+
+    The transaction must end, or each try would leave further copies.
+    """
 
 
 def future_dated_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
-    """List the items with a record by this device that peers refuse at `now`. None stands for folders."""
+    """List the items with a record by this device that is dated too far after `now` for peers.
+
+    None in the list stands for folders.
+    """
     rows = db.execute(
         f"SELECT item FROM record INDEXED BY record_author WHERE {_OWN_RECORDS_SQL} AND time > :latest"  # noqa: S608
         " GROUP BY item ORDER BY min(rowid)",
@@ -71,7 +77,10 @@ def future_dated_items(db: sqlite3.Connection, env: Environment, now: int) -> li
 
 
 def replaced_future_rows(db: sqlite3.Connection, now: int) -> list[int]:
-    """List anybody's records from the future that their author has replaced. A fast clock let them in."""
+    """List the row ids of future-dated records, by any author, that their author has replaced.
+
+    The store accepted these records because a clock was fast.
+    """
     rows = db.execute(
         "SELECT DISTINCT record.rowid FROM author_total"  # noqa: S608
         " CROSS JOIN record INDEXED BY record_author USING (author)"
@@ -85,7 +94,7 @@ def replaced_future_rows(db: sqlite3.Connection, now: int) -> list[int]:
 
 
 def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
-    """Replace an item's records from the future, in the order of their writing. Return those to send.
+    """Replace an item's future-dated records with copies, oldest first. Return the records to send.
 
     Raises:
         IneffectiveCopy. RecordError, BadEncoding: a copy would be too large.
@@ -122,7 +131,7 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
 
 
 def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
-    """Tell whether a record with a right date must be repeated too, or the copies would undo it."""
+    """Tell whether a correctly dated record must be copied too, because the other copies would undo it."""
     if record.kind == PLACE:
         return bool(copied_ids)
     if record.kind == HIDDEN:
@@ -133,14 +142,14 @@ def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
 
 
 class CopyWriter:
-    """Signer of records with rising times, for the readers of their originals."""
+    """Writer of redated copies of records, with increasing times and the same keys as their originals."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
         self._db, self._env, self._time = db, env, env.now()
         self.written: list[Record] = []
 
     def write(self, template: Record, original: StoredRecord, time: int | None = None) -> Record:
-        """Sign and store a record with the given fields."""
+        """Sign and store a copy of `original` that has the fields of `template`. Return the copy."""
         env, keys = self._env, self._env.keys
         self._time += 1
         record = sign_record(
@@ -176,7 +185,7 @@ class CopyWriter:
 
 
 def _build_copy(old: Record, copy_ids: Mapping[Cid, Cid]) -> Record:
-    """Give a record's fields, in which the ids of copies stand for those of their originals."""
+    """Build the unsigned fields of a record's copy, replacing the ids of originals with their copies' ids."""
 
     def map_ids(ids: Sequence[Cid]) -> tuple[Cid, ...]:
         return tuple(copy_ids.get(cid, cid) for cid in ids)

@@ -38,6 +38,8 @@ class RecordWriter(Protocol):
 
 
 class Identity:
+    """Service for the user's own ids, name, recovery words and author secret."""
+
     def __init__(
         self, env: Environment, keys_folder: Path, publisher: RecordWriter, people: CurrentView
     ) -> None:
@@ -57,7 +59,10 @@ class Identity:
         )
 
     async def needs_name(self) -> bool:
-        """Tell whether the page has to ask for a name. A recovered home gets its name from friends."""
+        """Tell whether the web interface must ask for the user's name.
+
+        A recovered home gets its name from friends instead.
+        """
         if self._people.view.names.get(self._env.keys.author):
             return False
         return await self._env.store.read(STARTED_WITHOUT_NAME.get) is not None
@@ -77,6 +82,7 @@ class Identity:
         await self._publisher.write_public("profile", Profile(name, description), replaces=replaces)
 
     async def recovery_words(self) -> str:
+        """Return the 24 recovery words, and record that the user has seen them."""
         seed = await asyncio.to_thread(read_author_seed, self._keys_folder)
         if seed is None:
             raise _secret_removed_error()

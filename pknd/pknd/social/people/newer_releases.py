@@ -1,4 +1,7 @@
-"""Newer releases of pkn that the user's colleagues and own machines say they run. Nothing is fetched."""
+"""Alert about newer releases of pkn that friends, colleagues or the user's devices say they run.
+
+Nothing is fetched.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,12 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.store.store import Store
 
 _MAX_SKIPPED_RELEASES = 100
-"""Keeps the file of settings short."""
+"""Limit on the releases in the setting `skip_releases`. It keeps the settings file short."""
 
 
 class NewerReleases:
+    """Source of the alert that a peer runs a newer pkn, which the user can dismiss."""
+
     def __init__(self, store: Store, config: ConfigFile, people: CurrentView) -> None:
         self._store, self._config, self._people = store, config, people
 
@@ -34,7 +39,10 @@ class NewerReleases:
         return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]
 
     async def dismiss(self) -> None:
-        """Skip exactly the releases known now, so that a false high number hides no real one."""
+        """Stop alerting about the releases that are known now.
+
+        Only these exact releases are skipped, so that a false high number hides no real release.
+        """
         if releases := sorted(await self._read_releases(), key=release_numbers):
             await self._config.set("skip_releases", ", ".join(releases[-_MAX_SKIPPED_RELEASES:]))
 

@@ -1,4 +1,4 @@
-"""Petnames: what the user calls people, and where they come from when none was chosen."""
+"""Validation of petnames, the user's own names for people, and defaults for those who have none."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _RESERVED_NAMES = ("me", "self", "you")
 
 
 def validate_petname(petname: str | None) -> str | None:
-    """The petname on one line, with single spaces.
+    """Return the petname on one line with single spaces, or None for None.
 
     Raises:
         DomainError: it cannot be told from something else that one may type.
@@ -37,7 +37,7 @@ def validate_petname(petname: str | None) -> str | None:
 
 
 def available_petnames(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
-    """The names that trusted people without a petname claim, where each means nobody else."""
+    """Map trusted people without a petname to the name that they claim, if it means no other person."""
     petnames: dict[AuthorId, str] = {}
     used_names: set[str] = set()
     for author in sorted(view.trusted):
@@ -56,7 +56,7 @@ def available_petnames(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorI
 
 
 def assign_default_petnames(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
-    """Make those names petnames: they stay what they are when a person claims another one."""
+    """Store the available claimed names as petnames, which stay if a person later claims another name."""
     stored_opinions = opinions(db)
     for author, name in available_petnames(db, view).items():
         # Another device may have changed the opinion since the view was read.

@@ -17,12 +17,17 @@ from pknd.storage.keys.secrets import end_recovery, is_recovering
 from pknd.storage.store.social.recovery import mark_rollback_detected, recovery_progress, restore_state
 
 NEWER_STATE_WAIT_MS = 24 * 3_600_000
-"""Friends who were offline may hold a newer state than the one that came first. Only the author's secret
-opens it, so the secret stays for so long."""
+"""Time for which the author's secret stays on disk after a state was restored.
+
+Friends who were offline may have a newer state than the first to arrive, and only that secret opens it.
+"""
 
 
 class Recovery:
-    """Recovery of keys and trust. Records of a newer state may come later, and take effect as well."""
+    """Service that restores the user's keys and trust from recovery records.
+
+    Records of a newer state may arrive later, and take effect as well.
+    """
 
     def __init__(self, env: Environment, keys_folder: Path, people: People) -> None:
         self._env = env
@@ -31,13 +36,13 @@ class Recovery:
         self._lock = asyncio.Lock()
 
     async def resume(self) -> None:
-        """Put back a state that is in the store already, as after a repair."""
+        """Restore the user's state from recovery records that are already stored, as after a repair."""
         await self._env.store.pause.load(self._env.now())
         await self._restore_state()
         await self.delete_secret_if_due()
 
     async def on_records_received(self, records: Iterable[Record]) -> bool:
-        """Look for own recovery records in what a peer brought; return whether keys or trust came back."""
+        """Apply the user's recovery records among those from a peer. Tell whether keys or trust came back."""
         keys = self._env.keys
         own_records = [record for record in records if record.kind == KIND and record.author == keys.author]
         if not own_records:
@@ -56,7 +61,7 @@ class Recovery:
         return changed
 
     async def delete_secret_if_due(self) -> None:
-        """Delete the author's secret from the disk a day after the last state came back."""
+        """Delete the author's secret from the disk if the last state was restored a day ago or more."""
         progress = await self._env.store.read(recovery_progress)
         is_due = (
             progress is not None
@@ -67,7 +72,7 @@ class Recovery:
             await asyncio.to_thread(end_recovery, self._keys_folder)
 
     async def recent_recovery(self) -> Recovered | None:
-        """Report a recovery of the last day, or one that is expected."""
+        """Return the status of a recovery that happened in the last day or is still expected, or None."""
         progress, now = await self._env.store.read(recovery_progress), self._env.now()
         if progress is None:
             return None

@@ -33,22 +33,27 @@ from pknd.storage.store.social.recovery import (
 )
 
 DEBOUNCE_S = 1.0
-"""Changes within this time become one record."""
+"""Time within which several changes are combined into one recovery record."""
 MAX_WAIT_S = 3600.0
 BACKOFF_FACTOR = 1.3
-"""The wait grows by this with each record of the last day: ten friends are trusted within minutes, and a loop
-that trusts thousands writes some fifty records a day."""
+"""Factor by which the wait grows with each recovery record of the last day.
+
+So ten trusted friends are saved within minutes, and a loop that trusts thousands writes some fifty records a
+day.
+"""
 _MAX_BACKOFF_EXPONENT = 64
 DECOY_PROBABILITY = 1 / 8
-"""The chance that a publication brings a record though nothing has changed."""
+"""Probability that a publication triggers a recovery record although the state has not changed."""
 WAIT_FOR_FRIENDS_MS = 7 * 24 * 3_600_000
-"""A home that began anew writes no state of its own for so long, unless friends have given the last one back:
-an empty one would take its place."""
+"""Time for which a recovering home writes no recovery records, unless friends return its last state.
+
+An empty state would otherwise replace that state.
+"""
 _DAY_MS = 24 * 3_600_000
 
 
 class RecoveryWriter:
-    """Writer of recovery records. `announce` gets them once they are on disk."""
+    """Background task that writes recovery records, and passes them to `announce` once they are on disk."""
 
     def __init__(self, env: Environment, announce: Callable[[Sequence[Record]], None]) -> None:
         self._env = env
@@ -56,15 +61,15 @@ class RecoveryWriter:
         self._wakeup = env.store.changes.wakeup(Topic.PEOPLE)
         self._wakeup.set()
         self._published_scopes: set[bytes] = set()
-        """Scopes of the records that were published since the last look."""
+        """Scopes of the records that were published since the last check."""
 
     def on_published(self, records: Sequence[Record]) -> None:
-        """Note that records were published."""
+        """Remember the scopes of newly published records, and wake the writer."""
         self._published_scopes.update(map(scope_of, records))
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Write what is due, as long as the daemon runs."""
+        """Write recovery records whenever they are due, as long as the daemon runs."""
         while True:
             await self._wakeup.wait(debounce=DEBOUNCE_S)
             scopes, self._published_scopes = self._published_scopes, set()
@@ -72,6 +77,7 @@ class RecoveryWriter:
             await self._write_if_due(force=force)
 
     async def _write_if_due(self, *, force: bool) -> None:
+        """Write and announce a changed state after its delay. `force` writes an unchanged one too."""
         delay_s = await self._env.store.read(lambda db: self._seconds_until_due(db, force))
         if delay_s is None:
             return
@@ -80,14 +86,14 @@ class RecoveryWriter:
         self._announce(await self._env.store.write(self._write_state))
 
     async def _wait_unless_urgent(self, seconds: float) -> None:
-        """Wait, but stop when a key is new."""
+        """Wait for `seconds`, but return early if the user has a new key that must be saved at once."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while await self._env.store.read(lambda db: self._seconds_until_due(db, False)) != 0:
                     await self._wakeup.wait(debounce=DEBOUNCE_S)
 
     def _seconds_until_due(self, db: sqlite3.Connection, force: bool) -> float | None:
-        """Return the seconds until the state is due; None if it need not be written."""
+        """Return the seconds until the state must be written, or None if it need not be written."""
         me, now = self._env.keys.author, self._env.now()
         progress = recovery_progress(db)
         if (
@@ -157,12 +163,12 @@ class RecoveryWriter:
 
 
 def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
-    """Tell whether the last recovery records have the present state."""
+    """Tell whether the latest recovery records contain the user's current keys and trust."""
     return OWN_STATE.get(db) == _state_digest(own_state(db, me))
 
 
 def _state_digest(state: SelfState) -> bytes:
-    """Hash the keys, then the opinions."""
+    """Return a hash of the user's keys, followed by a hash of their trust and petnames."""
     keys = encode([epoch.secret for epoch in state.epochs])
     people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
     return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

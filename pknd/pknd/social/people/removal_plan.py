@@ -1,4 +1,4 @@
-"""Choice of the records that stay valid when an own device is removed."""
+"""Choice of the records that stay valid when one of the user's devices is removed."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _MAX_TITLE_CHARS = 200
 
 @value_class
 class Cutoff:
-    """The latest date and the latest arrival of a record that stays valid, in ms since 1970; None: any."""
+    """The latest date and the latest arrival time that a record may have to stay valid.
+
+    Both are in ms since 1970. None means no limit.
+    """
 
     time: int | None
     received: int | None
@@ -44,7 +47,7 @@ class Cutoff:
 
 @dataclass(slots=True)
 class RecordTally:
-    """The records of kinds that a user knows: their number, and those that arrived last."""
+    """Count of the records whose kinds are shown to the user, with the last few that arrived."""
 
     count: int = 0
     last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MAX_SHOWN_RECORDS))
@@ -58,10 +61,12 @@ class RecordTally:
 
 @dataclass(slots=True)
 class RemovalPlan:
-    """`valid_ids`: the ids to list, without those of earlier removals.
+    """A removed device's records, sorted into those that stay valid and those that are deleted.
 
-    `late_arrivals`: how many of the `deleted` are
-    dated before the loss. `missing_contents`: how many current items among the `kept` lack theirs here."""
+    `valid_ids` are the ids that the removal must list, without those of earlier removals. `late_arrivals`
+    counts the `deleted` records that are dated before the loss. `missing_contents` counts the current items
+    among the `kept` whose content is not on this machine.
+    """
 
     cutoff: Cutoff
     valid_ids: set[Cid] = field(default_factory=set)
@@ -73,15 +78,18 @@ class RemovalPlan:
 
 
 def choose_cutoff(request: RemoveDeviceRequest, *, this_device_added: int) -> Cutoff:
-    """A thief can date records back, but cannot make them arrive earlier. That helps only a machine which was
-    `this_device_added` before the loss."""
+    """Choose the limits on date and arrival time for a removed device's records.
+
+    A thief can backdate records, but cannot make them arrive earlier. That helps only if this device was
+    added before the loss.
+    """
     since = request.since
     by_arrival = since is not None and this_device_added < since and not request.by_date
     return Cutoff(since, since if by_arrival else request.as_of)
 
 
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
-    """Sort the held records of a device into those that stay valid and those that do not."""
+    """Sort the stored records of a device into those that stay valid and those that do not."""
     plan, already_listed = RemovalPlan(cutoff), ids_listed_as_valid(db, keys.author, device)
     incomplete_rows = set(
         db.execute(

@@ -1,4 +1,4 @@
-"""People as the control API has them: who is known, whom the user trusts, blocks, vouches for."""
+"""The control API's commands for people: listing, trusting, blocking and vouching for them."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ from pknd.storage.store.social.people import (
 
 
 class People:
-    """Holder of the current view of people, which also makes the user's changes of trust."""
+    """Service that keeps the current `PeopleView`, and makes the user's changes of trust."""
 
     def __init__(
         self,
@@ -87,20 +87,23 @@ class People:
         self._refresh_lock = asyncio.Lock()
         """Keeps an older view from replacing a newer one."""
         self.changed = Listeners[[]](lambda: env.store.changes.notify(Topic.PEOPLE))
-        """Reactions that must be done before a change of trust, names or circles is confirmed."""
+        """Listeners that must finish before a change of trust, names or circles is confirmed."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
-        """Join what needs this service itself; called once, by the daemon."""
+        """Set the dependencies that themselves need this service. The daemon calls this once."""
         self._publisher, self.online = publisher, online
 
     @property
     def give_leads(self) -> bool | None:
-        """The setting of that name. It is off during a pause, when the partners may be out of date."""
+        """The setting `give_leads`. It is off while sharing is paused, as the partners may be out of date."""
         return False if self._env.store.pause.is_active else self._give_leads()
 
     async def refresh(self) -> None:
-        """Read the view anew: after own changes, and when vouches or profiles of others arrived."""
+        """Rebuild the view from the store, after the user's changes or when vouches or profiles arrived.
+
+        First rotate the keys that a removed device knows, and repair conflicting member lists.
+        """
         me, max_disk = self._env.keys.author, self._max_disk()
 
         def build_view(db: sqlite3.Connection) -> PeopleView:
@@ -131,7 +134,7 @@ class People:
         await self._record_member_changes()
         self._env.store.changes.notify(Topic.PEOPLE)
         if view.trust_network != old_network:
-            # Whose versions of others' pages count has changed with it.
+            # The trust network decides whose versions of other people's pages count.
             await self._env.store.write(lambda db: set_near_authors(db, view.trust_network))
 
     async def _hide_leads(self, view: PeopleView) -> PeopleView:
@@ -151,13 +154,13 @@ class People:
         return view
 
     async def _record_member_changes(self) -> None:
-        """Note for the news who has joined or left a circle."""
+        """Record for the news which people have joined or left a circle."""
 
         def find_changes(db: sqlite3.Connection) -> list[MembershipChange]:
             return find_member_changes(db, self.view.me, self.view.circles.values(), self._env.now())
 
         if await self._env.store.read(find_changes):
-            # Without room they are noted by a later refresh.
+            # If the disk is full, a later refresh records them.
             with suppress(DiskFull):
                 await self._env.store.write(lambda db: save_member_changes(db, find_changes(db)))
 
@@ -184,7 +187,7 @@ class People:
         return await self._describe(await self._resolve_person(ref))
 
     async def summarise_readable(self) -> Readable:
-        """The user's items that a trusted person can read."""
+        """Summarise the user's items that a trusted person can read."""
         view, now = self.view, self._env.now()
         return await self._env.store.read(lambda db: summarise_trusted_items(db, view, now=now))
 
@@ -195,10 +198,9 @@ class People:
         petname: str | None,
         in_transaction: Callable[[sqlite3.Connection], None] | None = None,
     ) -> Person:
-        """Trust a person; without a petname they keep the one that they have.
+        """Trust a person. Without `petname`, they keep the petname that they have.
 
-        `in_transaction` is done in the same
-        transaction.
+        `in_transaction` is called in the transaction that stores the trust.
         """
         author = await self._resolve_person(ref)
         self._check_not_self(author, "trust")
@@ -221,7 +223,7 @@ class People:
                         f"the petname {new_petname!r} already belongs to somebody else",
                         "choose another petname",
                     )
-                # All that was left of somebody: perhaps the wrong key was trusted first.
+                # Only the petname is left of that person. Perhaps the wrong key was trusted first.
                 forget_opinion(db, holder)
             trust_ended_at = trust_end_time(db, author)
             set_opinion(db, author, Trust.TRUSTED, new_petname, self._env.now())
@@ -314,9 +316,10 @@ class People:
     async def _write_withdrawing_vouch(
         self, author: AuthorId, write_change: Callable[[sqlite3.Connection], None]
     ) -> bool:
-        """Do `write_change`, and take back in one with it what we vouch for somebody; whether we did vouch.
+        """Run `write_change`, and withdraw the user's vouch for `author` in the same transaction.
 
-        Others would go on counting them at distance 2 for our sake, though we trust them no longer.
+        Return whether there was a vouch. Others would otherwise go on counting the person at distance 2 for
+        the user's sake, although the user no longer trusts them.
         """
         me = self._env.keys.author
         if self._publisher is None or author not in self.view.vouches.get(me, frozenset()):
@@ -349,13 +352,19 @@ class People:
             self._publisher.announce_stored(grants)
 
     def may_get_key(self, circle: str, reader: AuthorId) -> bool:
-        """Tell whether a reader gets a circle's key now. The readers of an earlier state wait."""
+        """Tell whether a reader may get a circle's key now.
+
+        While sharing is paused after a restore, the readers of the restored state must wait.
+        """
         return reader == self.view.me or not self._env.store.pause.is_blocked(
             _key_permission_id(circle, reader)
         )
 
     async def release_keys(self, records: Sequence[Record]) -> None:
-        """Let the present readers of records have their keys during a pause: the user wrote for them."""
+        """Let the current readers of `records` get their keys although sharing is paused.
+
+        The user has just written for these readers.
+        """
         store, tags = self._env.store, set(map(scope_of, records))
         if not store.pause.is_active:
             return
@@ -363,7 +372,7 @@ class People:
         await self.release_circle_keys(circles)
 
     async def release_circle_keys(self, circles: Iterable[str]) -> None:
-        """Let the present readers of circles have their keys during a pause."""
+        """Let the current readers of `circles` get their keys although sharing is paused."""
         store, view = self._env.store, self.view
         if await store.pause.allow(
             *(_key_permission_id(circle, reader) for circle in circles for reader in view.readers(circle))
@@ -371,7 +380,7 @@ class People:
             await self.changed.notify()
 
     async def on_circles_changed(self, grants: Sequence[Record]) -> None:
-        """Take note of new rosters and choices of named circles; give the grants to members."""
+        """Refresh the view after a circle's members or the user's choices changed, and send out `grants`."""
         await self.refresh()
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
@@ -395,6 +404,7 @@ class People:
 
 
 def _key_permission_id(circle: str, reader: AuthorId) -> str:
+    """Return the name under which a sharing pause stores that `reader` may get a circle's key."""
     return f"key {circle} {reader.hex()}"
 
 

@@ -20,7 +20,7 @@ _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _MIN_KEY_CHARS = 8
 _OWNER_KEY_CHARS = 14
 _OTHER_OWNER = "(other)"
-"""Marks a team that the user is not in, if no owner's name tells it from one of theirs."""
+"""Placeholder owner for a team that the user is not in, if its name would match one of their teams."""
 _AUDIENCE_HINT = "use trusted, public, private, a team or a person"
 
 
@@ -200,7 +200,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
         name = name_in(audience)
     if name is None:
         return audience
-    # Faces decide by the label, and would take the item of a person called "public" for a public one.
+    # Front ends decide by the label, and would take an item for a person called "public" as public.
     if name.casefold() not in RESERVED_NAMES and not match_circles(view.circles, view, name):
         return name
     if member is not None:
@@ -213,7 +213,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
 
 
 def person_label(view: PeopleView, person: AuthorId) -> str:
-    """Return a person's name if it names them alone as an audience, and otherwise their key."""
+    """Return a person's name if it is unambiguous as an audience, and otherwise their key."""
     name = view.name(person)[0]
     try:
         return name if find_audience(view, name) == circle_of_one(person) else did_key(person)

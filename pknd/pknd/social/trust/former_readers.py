@@ -19,7 +19,7 @@ from pknd.storage.store.social.teams import known_circle, teams
 
 
 def earlier_keys(db: sqlite3.Connection, record: Record, *, except_tag: bytes) -> list[EpochKey]:
-    """List the keys under which former readers got what `record` deletes, except the one with this tag."""
+    """List the keys under which former readers got the item that `record` deletes, except `except_tag`."""
     if record.audience in (None, PRIVATE):
         return []
     epochs = (
@@ -57,7 +57,7 @@ def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> 
 def former_readers(
     db: sqlite3.Connection, view: PeopleView, items: Collection[tuple[Cid, str | None]]
 ) -> dict[AuthorId, bool]:
-    """Find the people who can no longer read these items. Map each to whether a retraction reaches them."""
+    """Find the people who can no longer read `items`. Map each to whether a retraction reaches them."""
     tags_by_audience: dict[str, dict[bytes, int]] = defaultdict(dict)
     for item, audience in items:
         if audience is not None and audience != PRIVATE:
@@ -74,7 +74,7 @@ def former_readers(
             holders = key_holders(db)
             past_readers = {person for tag in first_uses for person in holders[tag]}
             if audience not in view.circles and (circle := known_circle(db, audience)):
-                # Members take nothing of the circle from somebody who is out of it.
+                # Members accept no records for the circle from a person who is no longer in it.
                 unreachable |= circle.people
         readers |= past_readers - (view.readers(audience) - view.blocked)
     return {person: person not in unreachable for person in readers - {view.me}}
@@ -83,7 +83,7 @@ def former_readers(
 def _ever_trusted_people(
     db: sqlite3.Connection, me: AuthorId, tags: Collection[bytes], *, since: int
 ) -> set[AuthorId]:
-    """Find the people who got one of these keys for `trusted`, or a later one, from any own device."""
+    """Find the people to whom any device of the user gave these `trusted` keys, or a later one."""
     later_tags = db.execute(
         "SELECT tag FROM epoch WHERE author = ? AND circle = ? AND made >= ?", (me, TRUSTED, since)
     )

@@ -1,4 +1,4 @@
-"""The user's partners, and the leads that they give each other (SPEC, Leads)."""
+"""Choice of the user's partners, who name their friends to each other as leads (SPEC, Leads)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
 
 
 def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
-    """Tell whether the user names their friends. None means that they are yet to be asked."""
+    """Tell whether the user names their friends to partners. None means that the user is yet to be asked."""
     if give_leads is None and view.leads_by_default:
         return True
     return give_leads
@@ -36,11 +36,12 @@ def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
 def friends_given_as_leads(
     db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
 ) -> tuple[AuthorId, ...]:
+    """List the friends whom the user names as leads: those with a public item, or none if that is off."""
     return people_with_public_items(db, view.trusted) if gives_leads(view, give_leads) else ()
 
 
 def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None, now: int) -> PeopleView:
-    """Add the partners and their leads to a view. `give_leads` is `give_leads`."""
+    """Return a copy of a view with the partners and their leads. `give_leads` is the user's setting."""
     partner_ids = partners_of(view)
     valid_lists = (
         lead_list

@@ -18,7 +18,7 @@ SELF_NAMES = ("me", "self", "you")
 RESERVED_NAMES = frozenset({TRUSTED, PUBLIC, PRIVATE, *SELF_NAMES, "sealed", "everybody"})
 """Reserved words, which are never accepted as the name of a circle or a person."""
 _NUMBER_SUFFIX_BYTES = 6
-"""Room in a name for a space and the number of a namesake."""
+"""Bytes reserved in a name for a space and the number that tells namesakes apart."""
 
 
 @value_class
@@ -34,9 +34,9 @@ class MemberNames:
 
 
 def index_member_names(circles: Collection[AnyCircle], used_names: Collection[str]) -> MemberNames:
-    """Build the index. A name in `used_names` works only as `CIRCLE/NAME`.
+    """Index the members' names. A name in `used_names` works only as `CIRCLE/NAME`.
 
-    Members win over former members.
+    Members win over former members of the same name.
     """
     current: dict[str, set[AuthorId]] = {}
     former: dict[str, set[AuthorId]] = {}
@@ -71,12 +71,12 @@ def index_member_names(circles: Collection[AnyCircle], used_names: Collection[st
 
 
 def name_with_key(name: str, person: AuthorId) -> str:
-    """Tell a person from their namesakes by the beginning of their key."""
+    """Append the start of a person's key to their name, to tell them from their namesakes."""
     return f"{name} ({did_key(person)[8:20]})"
 
 
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
-    """Number a newcomer's name if a present or former member has it."""
+    """Return a newcomer's name, with a number appended if a present or former member has it."""
     name, used = member_name(requested_name), {*map(normalise_name, circle.names.values())}
     if normalise_name(name) not in used:
         return name

@@ -1,4 +1,4 @@
-"""Lookup of a person by a local name, a name in a circle, or the beginning of their or a device's key."""
+"""Lookup of a person by petname, name in a circle, or a prefix of their key or of a device's key."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from pknd.storage.store.social.people import (
 _KEY_PREFIX = "z6Mk"
 _MIN_KEY_CHARS = 8
 _SELF_NAMES = ("me", "self")
-# What is typed of a key has 8 characters or more; somebody's name with a number at its end is none.
+# A typed key has 8 characters or more. A person's name with a number at its end is no key.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
 _DEVICE_KEY = re.compile(r"[0-9a-f]{12,64}")
-"""At least what `pkn peers` shows of it. Somebody could make a key that matches fewer digits."""
+"""A device's key, or at least the prefix that `pkn peers` shows. A key could be made to match less."""
 _MAX_KEY_PREFIX_CHARS = 55
 """Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
@@ -64,7 +64,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             )
     if (member := find_member(view, text)) is not None:
         return member
-    # A partner's leads must not make the name of a person at hand ambiguous.
+    # A partner's leads must not make the name of a listed person ambiguous.
     listed_names = {author: view.names[author] for author in listed_authors(db) & view.names.keys()}
     if claimants := _match_claimed_name(listed_names, text) or _match_claimed_name(view.names, text):
         key = short_key(claimants[0]) if len(claimants) == 1 else "KEY"
@@ -94,7 +94,10 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
 def find_author(
     db: sqlite3.Connection, view: PeopleView, typed: str, names: Mapping[AuthorId, str]
 ) -> AuthorId:
-    """Resolve a person for a filter. That grants nothing, so a claimed name counts, also one of `names`."""
+    """Resolve a typed name or key to a person, for use in a filter.
+
+    A filter grants no access, so a name that a person only claims matches too, including those in `names`.
+    """
     try:
         return find_person(db, view, typed)
     except DomainError as error:

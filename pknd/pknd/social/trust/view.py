@@ -35,7 +35,7 @@ from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, o
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
 _NEW_MEMBER_SEEK_MS = 30 * 24 * 3_600_000
-"""Time for which an admin's machine seeks the people whom they picked for a section. Covers a holiday."""
+"""Time for which an admin's device tries to reach people whom they added to a section. Covers a holiday."""
 
 
 @dataclass(frozen=True)
@@ -72,26 +72,26 @@ class PeopleView:
     Sections come last, so that peers hear of a team's changes before those of its sections.
     """
     stale_members: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
-    """The people who are out of a team and still listed by a section, for each section that has any."""
+    """The people whom a section still lists although they are not in its team, by section id."""
     new_section_members: frozenset[AuthorId] = frozenset()
-    """The people whom the user lately added to a section. They cannot seek it before they hear of it."""
+    """The people whom the user recently added to a section. They cannot look for it until notified."""
     left_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The circles that the user took part in, and has left or was removed from."""
     past_shared_circles: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
-    """For each person who was in some of these with the user, their names."""
+    """For each person, the names of the `left_circles` that they shared with the user."""
     queried_teams: Mapping[str, bool] = field(default_factory=dict)
-    """Whether the user's queries go to a team. A team is absent until the user has decided."""
+    """For each team id, whether the user's queries go there. A team is absent until the user decides."""
     introduction_teams: frozenset[str] = frozenset()
-    """The teams that introductions have made."""
+    """Ids of the teams of two that were created by introducing two people."""
     claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
-    """The source of `names` and `vouches`, which the next view uses again."""
+    """Each author's claims, from which `names` and `vouches` are derived. The next view reuses them."""
     max_disk: int | None = None
-    """The bytes that `quotas` divide."""
+    """The disk space in bytes that `quotas` divide among the authors."""
     partners: Partners = field(default_factory=Partners)
     leads: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
     """The friends of partners who are otherwise strangers, each with the partners who named them."""
     leads_by_default: bool = False
-    """The user names their friends to partners unless the setting forbids it."""
+    """True if the user names their friends to partners unless the setting forbids it."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -116,7 +116,7 @@ class PeopleView:
         return claimed, author != self.me
 
     def peer_label(self, peer: AuthorId) -> str:
-        """Name the owner of a connected machine within a sentence. A claimed name stands in quotes."""
+        """Return a connected peer's name for use in a sentence. A name that is only claimed is quoted."""
         name, is_claimed = self.name(peer)
         return "your other computer" if peer == self.me else f"“{name}”" if is_claimed else name
 
@@ -146,16 +146,15 @@ class PeopleView:
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
     def members(self, circle: str) -> frozenset[AuthorId]:
-        """Return a circle's members including the user, but not the `stale_members`; empty if the user is
-        not in it.
+        """Return a circle's members with the user, but without `stale_members`.
+
+        The set is empty if the user is not in the circle.
         """
         people = self.circles[circle].people if circle in self.circles else frozenset()
         return people - self.stale_members[circle] if circle in self.stale_members else people
 
     def is_shut_out(self, circle: str, person: AuthorId) -> bool:
-        """Tell whether a section is closed between the user and another person, since one is
-        `stale_members`.
-        """
+        """Tell whether the user and `person` must not share a section, since either is out of its team."""
         return person != self.me and not self.stale_members.get(circle, frozenset()).isdisjoint(
             (person, self.me)
         )
@@ -189,7 +188,10 @@ class PeopleView:
         return people - self.blocked - {self.me}
 
     def distance(self, author: AuthorId, audience: str | None) -> int | None:
-        """Return an author's distance in the trust graph. A colleague's is 1 in a circle, or to the user."""
+        """Return an author's distance in the trust graph, for an item with this audience.
+
+        A colleague's distance is 1 for items in a circle, and for items addressed to the user.
+        """
         if audience == self._own_audience:
             return self.search_distances.get(author)
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
@@ -217,7 +219,7 @@ class PeopleView:
 
     @cached_property
     def teams_of_two(self) -> Mapping[str, AuthorId | None]:
-        """Map each team that stands for a connection to the other person; None until that person joins.
+        """Map the id of each team of two to the other person, or to None until that person joins.
 
         With a third member or a section, or after the other has left, it is an ordinary team.
         """
@@ -242,7 +244,7 @@ class PeopleView:
 
     @cached_property
     def search_distances(self) -> Mapping[AuthorId, int]:
-        """The distances that search goes by: a colleague is one step away."""
+        """Each person's distance as search uses it: the trust distance, but 1 for a colleague."""
         return {**self.distances, **{person: 1 for people in self.colleagues.values() for person in people}}
 
     @cached_property
@@ -262,7 +264,7 @@ class PeopleView:
 
     @cached_property
     def known_people(self) -> frozenset[AuthorId]:
-        """The neighbours, and everybody whom the user dealt with earlier."""
+        """The `neighbours`, plus former contacts and all present and former members of the user's circles."""
         return self.neighbours | self.all_time_colleagues | self.former_contacts
 
     @cached_property
@@ -281,7 +283,7 @@ class CurrentView(Protocol):
 def read_view(
     db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int, earlier: PeopleView | None = None
 ) -> PeopleView:
-    """Build a `PeopleView` from the store. It keeps an `earlier` trust graph that still holds."""
+    """Build a `PeopleView` from the store. Reuse the trust graph of the `earlier` view if it is unchanged."""
     stored_opinions = opinions(db)
     trusted = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.TRUSTED}
     blocked = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.BLOCKED}
@@ -367,7 +369,7 @@ def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
     if (choice := circle_choices(db).get(circle.id)) is not None:
         return choice
     sponsors = circle.added_by(me)
-    # The end of trust in one admin, who may have left, does not take the user out of the others' circle.
+    # Untrusting one admin, who may have left, does not take the user out of the other admins' circle.
     if circle.admins - sponsors and recorded_circles(db, me).get(circle.id):
         return True
     trust_query = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
@@ -398,7 +400,7 @@ def _find_stale_members(circles: Mapping[str, AnyCircle]) -> dict[str, frozenset
 def _own_and_joinable_circles(
     db: sqlite3.Connection, me: AuthorId, all_circles: Mapping[str, AnyCircle]
 ) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
-    """Read the circles that the user is in, and those that the user could join."""
+    """Split circles into those that the user is in, and those that the user could join."""
     own_circles: dict[str, AnyCircle] = {}
     joinable: dict[str, AnyCircle] = {}
     choices = circle_choices(db)

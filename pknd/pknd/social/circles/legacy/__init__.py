@@ -1,1 +1,1 @@
-"""Care for members who run an earlier release."""
+"""Backward compatibility with circle members who run an earlier release."""

@@ -1,4 +1,4 @@
-"""The abilities that earlier releases lack. Peers tell only their release."""
+"""Table of the features that earlier releases lack. Peers report only their release, not their features."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pknd.storage.store.social.peers import peers
 
 
 class Ability(IntEnum):
-    """The value is the N of the first release 0.N that has it."""
+    """A feature that older releases lack. The value is the N of the first release 0.N that has it."""
 
     TEAM_LOG = 3
     ROLES = SECTIONS = ERASING = LASTING_REMOVALS = 4
@@ -21,14 +21,17 @@ class Ability(IntEnum):
 
 
 def lacks_ability(agent: str | None, ability: Ability) -> bool:
-    """Tell whether a program is a release before an ability. An unknown program lacks none."""
+    """Tell whether the version string `agent` names a pkn release without a feature.
+
+    An unknown program counts as having all features.
+    """
     return (agent or "").startswith(tuple(f"pkn/0.{minor}." for minor in range(1, ability)))
 
 
 def people_without_ability(
     db: sqlite3.Connection, people: Collection[AuthorId], ability: Ability
 ) -> set[AuthorId]:
-    """Find the people who have a device that last connected without an ability."""
+    """Find the people who have a device that last connected with a release that lacks `ability`."""
     return {
         person
         for person, agent in known_peer_versions(db)
@@ -37,6 +40,7 @@ def people_without_ability(
 
 
 def known_peer_versions(db: sqlite3.Connection) -> list[tuple[AuthorId, str]]:
+    """List the owner and version string of each known peer device, except removed devices."""
     removed_pairs = removed_devices(db)
     return [
         (peer.author, peer.version)

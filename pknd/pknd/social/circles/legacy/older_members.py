@@ -1,4 +1,4 @@
-"""Members who run a pkn before 0.4, which keeps the records that an admin erases (SPEC, Pages, Erasing).
+"""Warnings about members with a pkn before 0.4, which keeps erased records (SPEC, Pages, Erasing).
 
 Such a member offers these records on each connection. Updated members refuse them, and too many refusals
 close the connection.
@@ -30,7 +30,10 @@ def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list
 
 
 def erasure_undo_warnings(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
-    """Name the members whose pkn may know neither levels nor ended items."""
+    """Return a warning that names the members whose older pkn could bring erased text back, or [].
+
+    Their pkn may know neither erasure levels nor ended items.
+    """
     names = view.join_names(
         people_without_ability(db, view.members(circle), Ability.LEVELS).union(
             older_members(db, view, circle)
@@ -97,5 +100,5 @@ def _count_admin_erasures(db: sqlite3.Connection, circle: str, admins: Collectio
         for admin in admins
         for (block,) in db.execute(query, (DROP, admin, circle))
     )
-    # Older releases write no `owner`, and drop only their user's records.
+    # Older releases write no `owner`, and drop only their own user's records.
     return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})

@@ -36,7 +36,7 @@ def acts_missing_from_log(db: sqlite3.Connection, team: Team) -> list[Act]:
     circle, epochs, log = _circle_before_conversion(db, team), epochs_missing_from_log(db, team), team.log
     if circle is None:
         return []
-    # A removal shows as an unlisted epoch, or as a `former` after a second first change.
+    # A removal shows as an epoch that the log lacks, or as a `Former` act after a second first change.
     removed = {act.person for change, act in log.acts(Former) if not (act.quit or log.is_void(change.id))}
     removed |= circle.former if epochs else set()
     return [
