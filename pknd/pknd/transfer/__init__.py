@@ -1,4 +1,4 @@
-"""Items on their way in and out in bulk.
+"""Bulk import and export of items.
 
 `importing` reads folders and exports, `folders` and `feeds` keep reading, and `exporting` writes files.
 Read `importing/import_files.py` first.

@@ -29,6 +29,8 @@ from pknd.transfer.work import LongOperations
 
 
 class TransferWing:
+    """Services and background loops for imports, exports, followed folders and feeds."""
+
     def __init__(
         self,
         storage: StorageWing,

@@ -1,4 +1,4 @@
-"""The long works of the control API."""
+"""Long-running operations of the control API: import and verification."""
 
 from __future__ import annotations
 
@@ -30,6 +30,8 @@ from pknd.transfer.importing.uploaded import UploadFolders
 
 
 class LongOperations:
+    """Runner of imports and verifications, which yield progress and then a summary."""
+
     def __init__(
         self,
         env: Environment,
@@ -79,6 +81,7 @@ class LongOperations:
                     yield step
 
     async def _follow_feed_lists(self, summary: ImportSummary, feed_lists: Sequence[str]) -> ImportSummary:
+        """Follow the feeds in these OPML files, unless it is a dry run, and add them to the summary."""
         for path in feed_lists:
             new_feeds = await self._feeds.count_new(Path(path))
             if not summary.dry_run:
@@ -96,7 +99,7 @@ class LongOperations:
 def _select_files(
     paths: Sequence[str], predicate: Callable[[Path], bool], unread: dict[Path, OSError]
 ) -> list[str]:
-    """Select the files that pass a test, and note those that it cannot read; blocking."""
+    """Select the files that satisfy `predicate`, and add unreadable ones to `unread`. Blocking."""
     selected = []
     for name in dict.fromkeys(paths):
         try:

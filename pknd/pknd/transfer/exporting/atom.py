@@ -16,7 +16,7 @@ _MAX_TIME_MS = 253_402_300_799_000
 
 @value_class
 class AtomMedia:
-    """Recording, film, picture or file; `size` in bytes."""
+    """A recording, video, picture or file attached to a feed entry. `size` is in bytes."""
 
     url: str
     media_type: str
@@ -26,8 +26,11 @@ class AtomMedia:
 
 @value_class
 class AtomEntry:
-    """Entry of a feed. `id` never changes. `html` is clean; `summary` is plain text. Times are ms since 1970;
-    `uri` names the author."""
+    """Entry of an Atom feed.
+
+    `id` never changes. `html` is sanitized, and `summary` is plain text. Times are in ms since 1970. `uri`
+    identifies the author.
+    """
 
     id: str
     title: str
@@ -45,7 +48,7 @@ class AtomEntry:
 
 @value_class
 class AtomFeed:
-    """`url` is where the feed itself lies, `site` the web page that it belongs to."""
+    """An Atom feed. `url` is the feed's own address, and `site` the web page that it belongs to."""
 
     id: str
     title: str
@@ -56,7 +59,7 @@ class AtomFeed:
 
 
 def render_atom(feed: AtomFeed, *, now: int) -> bytes:
-    """Write a feed; an empty one has been updated at `now` (ms)."""
+    """Serialise a feed as Atom XML. A feed without entries gets `now` (ms) as its update time."""
     root = Element("feed", xmlns=_ATOM_NAMESPACE)
     _add_element(root, "id", feed.id)
     _add_element(root, "title", feed.title)
@@ -88,7 +91,7 @@ def _fill_entry(element: Element, entry: AtomEntry) -> None:
     for media in entry.media:
         attributes = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
         SubElement(element, "link", {**attributes, "href": sanitize_xml_text(media.url)})
-    # Whoever has neither a web page nor a text to lead to must have a text (4.1.2), even an empty one.
+    # An entry without an alternate link must have content (4.1.2), even if it is empty.
     if entry.summary:
         _add_element(element, "summary", entry.summary)
     _add_element(element, "content", entry.html, type="html")
@@ -105,7 +108,7 @@ def _add_element(parent: Element, name: str, text: str, **attributes: str) -> No
 
 
 def format_timestamp(time: int) -> str:
-    """Write ms since 1970 as RFC 3339, which ends with the year 9999."""
+    """Format ms since 1970 as an RFC 3339 time. Times after the year 9999 are clamped."""
     # Windows converts no timestamp before 1970 or after 3000.
     moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=min(time, _MAX_TIME_MS))
     return moment.isoformat(timespec="seconds")

@@ -1,4 +1,4 @@
-"""Import of a bundle: its records take the way of those that peers send (SPEC, Bundles)."""
+"""Import of a bundle file. Its records pass the same checks as those from peers (SPEC, Bundles)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ IngestRecords = Callable[[Sequence[bytes], AuthorId], Awaitable[IngestResult]]
 
 @dataclass(slots=True)
 class _Batch:
-    """Some blocks in their order. `damage` says why there are no more."""
+    """Consecutive blocks of a bundle. `damage` describes the error that ended the reading, if any."""
 
     records: list[bytes] = field(default_factory=list)
     contents: list[Section] = field(default_factory=list)
@@ -47,8 +47,11 @@ class _Batch:
 
 
 class BundleImport:
-    """`ingest` stores records by the rules for peers, and `arrived` is told what was new. `has_room` tells
-    whether there is room for others' contents."""
+    """Importer of bundle files.
+
+    `ingest` stores records by the rules for peers. `has_room` tells whether there is room for other people's
+    contents.
+    """
 
     def __init__(
         self,
@@ -64,8 +67,10 @@ class BundleImport:
         self._has_room = has_room
 
     async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
-        """Store what a file holds, with progress and the summary last. What stands before a damaged part is
-        stored."""
+        """Store a bundle's records and contents. Yield progress, and then the summary.
+
+        If the file is damaged, everything before the damage is stored.
+        """
         contents = AwaitedContents(self._env)
         refused: Counter[str] = Counter()
         packer, new, known, complete, left_out = self._env.keys.author, 0, 0, 0, 0
@@ -110,8 +115,10 @@ class BundleImport:
     async def _ingest_with_retry(
         self, records: Sequence[bytes], packer: AuthorId
     ) -> list[tuple[IngestResult, int]]:
-        """Store records; those whose author or key became known by them are given once more. Return what
-        became of them, with the number of each part."""
+        """Store records, and retry the refused ones if the batch made an author or key known.
+
+        Return the result of each attempt, with the number of records that it accounts for.
+        """
         result = await self._ingest(records, packer)
         if not (result.people_changed and result.refused):
             return [(result, len(records))]
@@ -124,12 +131,13 @@ class BundleImport:
 
 
 def is_bundle(path: Path) -> bool:
-    """Tell a bundle by how it begins; blocking. Raises OSError if the file is unreadable."""
+    """Tell whether a file begins like a bundle. Blocking. Raise OSError if the file is unreadable."""
     with open_regular(path) as file:
         return is_archive(file.read(_HEAD_BYTES))
 
 
 def _open_archive(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:
+    """Return a reader for the archive, or None and the reason why it cannot be read."""
     try:
         return ArchiveReader(read), None
     except BadArchive as error:
@@ -160,7 +168,7 @@ def _read_batch(sections: Iterator[Section]) -> _Batch:
 
 
 def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
-    """Find who claims to have packed a bundle: its first root is the record of their device."""
+    """Find the person who claims to have packed a bundle. Its first root is their device's record."""
     for block in records:
         try:
             record = decode_record(block)
@@ -172,6 +180,7 @@ def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | N
 
 
 def _count_refused(refused: Counter[str], result: IngestResult, record_count: int) -> None:
+    """Add the records that were not stored to `refused`, by reason. The rest count as invalid."""
     for reason, ids in result.refused.items():
         refused[reason] += len(ids)
     refused[_RETRACTED_REASON] += result.retracted_count

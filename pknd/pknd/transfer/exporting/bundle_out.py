@@ -51,13 +51,15 @@ _HEAD_BYTES = 64
 
 
 class BundleExport:
+    """Export of the selected items into one bundle file."""
+
     def __init__(self, env: Environment, people: People, contents: ContentReader) -> None:
         self._env = env
         self._people = people
         self._contents = contents
 
     async def run(self, request: BundleRequest) -> AsyncGenerator[Progress | BundleWritten, None]:
-        """Write the file, with progress and the summary last. It is complete, or not there.
+        """Write the bundle file, completely or not at all. Yield progress, and then the summary.
 
         Raises:
             DomainError: it cannot be written, or a filter names nothing.
@@ -97,7 +99,7 @@ class BundleExport:
         )
 
     async def _find_scopes(self, audience: str | None) -> list[bytes]:
-        """List the epochs whose sealed records are packed."""
+        """List the key tags of the epochs whose sealed records go into a bundle for `audience`."""
         if audience in (None, PUBLIC):
             return []
         if audience != TRUSTED:
@@ -112,7 +114,7 @@ class BundleExport:
     def _select_rows(
         self, db: sqlite3.Connection, request: BundleRequest, scopes: Collection[bytes]
     ) -> list[int]:
-        """The rows of the items that are packed, the oldest first."""
+        """List the rows of the items that go into the bundle, oldest first."""
         export_request = ExportRequest(
             request.path, request.everybody, request.author, request.tags, request.kind
         )
@@ -128,7 +130,7 @@ class BundleExport:
 
 
 class _BundleWriter:
-    """A bundle that is being written; all methods block."""
+    """Writer of a bundle's records and blocks to an open file. All methods block."""
 
     def __init__(
         self,
@@ -147,7 +149,10 @@ class _BundleWriter:
         self.record_count = 0
 
     def write_header(self) -> None:
-        """Write the header, whose root is the device that packs, and who the user is."""
+        """Write the header with this device as its root, and the user's standing records.
+
+        The user's grants and sealed retractions for the bundle's scopes follow.
+        """
         self._env.store.read_blocking(self._write_header)
 
     def _write_header(self, db: sqlite3.Connection) -> None:
@@ -169,14 +174,14 @@ class _BundleWriter:
                 self._write_record(cid, block)
 
     def add_items(self, rows: Sequence[int], content_rows: Sequence[int]) -> None:
-        """Write the records about some items, and then the contents of some versions."""
+        """Write the records about the items in `rows`, then the contents of the `content_rows`."""
         self._env.store.read_blocking(partial(self._add_records, rows=rows))
         for row in content_rows:
             if row not in self._missing:
                 self._env.store.read_blocking(partial(self._add_content, row=row))
 
     def _write_author_records(self, db: sqlite3.Connection, author: AuthorId) -> None:
-        """Write what has to be known of an author, before their first record."""
+        """Write an author's standing records once, before the first other record of theirs."""
         if author not in self._authors:
             self._authors.add(author)
             for record in standing_records_of(db, author):
@@ -210,7 +215,7 @@ class _BundleWriter:
             self._missing[row] = FileNote(item.title, str(error))
 
     def _read_blocks(self, db: sqlite3.Connection, payload: Payload) -> Iterator[tuple[Cid, bytes]]:
-        """The blocks of a content as they are stored: sealed ones stay so."""
+        """Yield the blocks of a content as they are stored. Sealed blocks stay sealed."""
         walk = PayloadWalk(payload)
         while (next_block := walk.wanted) is not None:
             block = get_block(db, self._env.store.files, next_block.cid)
@@ -221,7 +226,7 @@ class _BundleWriter:
 
 
 def _check_replaceable(path: Path) -> None:
-    """Refuse to replace what is no bundle.
+    """Refuse to replace a file that is not a bundle.
 
     Raises:
         DomainError: it is another file, or a folder.

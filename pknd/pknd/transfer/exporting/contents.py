@@ -27,7 +27,10 @@ _CHUNK_BYTES = 1 << 20
 
 
 class ContentFetcher:
-    """Contents that are not on this machine. `missing` names those that could not be had."""
+    """Fetcher of the contents that an export needs and that are not on this machine.
+
+    `missing` has a note, by row, for each content that could not be fetched.
+    """
 
     def __init__(self, env: Environment, contents: ContentReader, *, timeout_s: float) -> None:
         self._env = env
@@ -35,16 +38,16 @@ class ContentFetcher:
         self._timeout_s = timeout_s
         self.missing: dict[int, FileNote] = {}
         self.merged_texts: dict[int, ItemText] = {}
-        """The texts of items with several current versions, by row."""
+        """The merged texts of items with several current versions, by row."""
         self.version_warnings: dict[int, str] = {}
-        """Sentences for readers about the versions that these texts lack, by row."""
+        """Warnings for readers about the versions that the merged texts lack, by row."""
         self.outdated_rows: set[int] = set()
         """The rows whose texts lack a change that has not arrived."""
         self.notes: list[FileNote] = []
-        """Conflicts, versions beside the exported ones, and changes that have not arrived."""
+        """Notes on conflicts, unmerged versions, and changes that have not arrived."""
 
     async def fetch(self, items: Sequence[ExportedItem]) -> AsyncGenerator[Progress, None]:
-        """Fetch what is missing of these items, a few at once."""
+        """Fetch the items' missing contents, a few at a time, and load their merged texts."""
 
         def find_incomplete(db: sqlite3.Connection) -> list[ExportedItem]:
             return [item for item in items if item.size is not None and not is_complete(db, item.row)]
@@ -94,7 +97,7 @@ class ContentFetcher:
 
 
 def read_chunks(store: Store, payload: Payload) -> Iterator[bytes]:
-    """Read a complete content piece by piece; blocking.
+    """Read a completely stored content in chunks. Blocking.
 
     Raises, as `make_range_reader`:
         LookupError, BadManifest, BadChunk, OriginalChanged.

@@ -1,4 +1,4 @@
-"""The service of exports."""
+"""Service that starts exports as Markdown, as a static site or as a bundle."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Items as an Atom feed with their whole texts, or as a podcast, for files and programs on this machine."""
+"""Items as an Atom feed with their full texts, or as a podcast, for files and programs on this machine."""
 
 from __future__ import annotations
 
@@ -37,26 +37,27 @@ _EMBEDDED_MEDIA_TYPES = ("image/", "audio/", "video/")
 _EPISODE_MEDIA_TYPES = ("audio/", "video/", "application/ogg")
 
 ContentUrlFor = Callable[[ItemDetail], str]
-"""Address of an item's content."""
+"""Function that returns the URL of an item's content."""
 
 
 def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
-    """Tell whether an item for some people may be in a feed."""
+    """Tell whether an item with this audience may be in a feed, which must not give it further readers."""
     return not widens_audience(audience, choice.audience)
 
 
 def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
+    """Tell whether an item suits the type of feed. A podcast takes only audio and video."""
     return choice.podcast is None or (item.media_type or "").startswith(_EPISODE_MEDIA_TYPES)
 
 
 @value_class
 class FeedItems:
-    """Items of a feed, newest first. `etag` changes whenever one of them does."""
+    """The items of a feed, newest first. `etag` changes whenever one of them does."""
 
     choice: FeedChoice
     items: tuple[ItemSummary, ...]
     versions: tuple[Cid, ...] = ()
-    """The versions that make their texts, or stand beside them."""
+    """The versions that are merged into the items' texts, and the current ones that cannot be merged."""
 
     @property
     def etag(self) -> str:
@@ -66,7 +67,7 @@ class FeedItems:
 
 
 class FeedWriter:
-    """Writer of feeds over the services that all faces use."""
+    """Selector and renderer of a feed's items, built on the same services as the API and web interface."""
 
     def __init__(self, env: Environment, people: CurrentView, items: Items, queries: Queries) -> None:
         self._env = env
@@ -101,16 +102,16 @@ class FeedWriter:
         )
 
     def normalise_audience(self, choice: FeedChoice) -> FeedChoice:
-        """Name the audience as the summaries of items do, however it was typed."""
+        """Return the choice with its audience spelled as in item summaries, however it was typed."""
         view = self._people.view
         return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
     async def write(
         self, selection: FeedItems, content_url: ContentUrlFor, *, url: str | None = None
     ) -> tuple[bytes, int]:
-        """Write a feed, and count its entries.
+        """Render a feed, and return its XML and the number of its entries.
 
-        `content_url`: where contents lie; `url`: where the feed does.
+        `content_url` gives the URL of an item's content. `url` is the feed's own address.
         """
         renderer = Renderer()
         try:
@@ -162,6 +163,7 @@ class FeedWriter:
         return found
 
     async def _query_items(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
+        """Find a feed's items by a local search. If `query` names a watch, apply its filters too."""
         includes_others = choice.everybody or choice.author is not None
         watch = await self._env.store.read(lambda db: find_watch(db, query))
         if watch is not None:
@@ -199,6 +201,7 @@ class FeedWriter:
     async def _build_entry(
         self, summary: ItemSummary, choice: FeedChoice, renderer: Renderer, content_url: ContentUrlFor
     ) -> AtomEntry | None:
+        """Build an item's feed entry. Return None for a picture that other items link to."""
         item = await self.items.show(summary.item, fetch=True, timeout_s=_FETCH_TIMEOUT_S)
         if item.backlinks and (item.media_type or "").startswith("image/"):
             # It is shown in the texts that it belongs to.

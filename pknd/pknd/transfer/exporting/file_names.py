@@ -1,4 +1,4 @@
-"""Names of exported files: they suit every disk, and no two differ only in their case."""
+"""Names of exported files. They are valid on every disk, and no two differ only in letter case."""
 
 from __future__ import annotations
 
@@ -8,21 +8,23 @@ from collections.abc import Iterable
 from pathlib import PurePosixPath
 
 MAX_NAME_BYTES = 255
-"""The maximum on most disks (NAME_MAX)."""
+"""The longest file name on most disks (NAME_MAX)."""
 _NUMBER_RESERVE_BYTES = 10
 _MAX_SUFFIX_BYTES = 32
 _FORBIDDEN_CHARS = re.compile(r'[/\\:*?"<>|]+')
-"""Not allowed on Windows or on the disks of most cameras and phones."""
+"""Characters that are not allowed on Windows or on the disks of most cameras and phones."""
 _RESERVED_NAME = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
 _INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
 _ZERO_WIDTH_JOINERS = "\u200c\u200d"
-"""They stand within words of Persian and of Indian languages, and within emoji."""
+"""Invisible characters that occur within words of Persian and of Indian languages, and within emoji."""
 _TRAILING_NUMBER = re.compile(r" \((\d{1,7})\)$")
 
 
 def portable_name(name: str, extension: str = "") -> str:
-    """Make a file name of any text. It has at most 255 bytes, begins with neither hyphen nor dot, and is not
-    reserved on any system."""
+    """Turn any text into a file name that is valid on every system.
+
+    The name has at most 255 bytes, begins with neither hyphen nor dot, and is not reserved anywhere.
+    """
     cleaned = "".join(
         char
         if char in _ZERO_WIDTH_JOINERS or unicodedata.category(char) not in _INVISIBLE_CATEGORIES
@@ -43,7 +45,7 @@ def portable_name(name: str, extension: str = "") -> str:
 
 
 def portable_path(parts: Iterable[str]) -> str:
-    """Make a relative path of the names of folders and, last, of a file."""
+    """Join folder names and a final file name into a relative path that is valid on every system."""
     return "/".join(portable_name(part) for part in parts)
 
 
@@ -52,7 +54,7 @@ def _truncate_stem(stem: str, max_bytes: int) -> str:
 
 
 class PathAllocator:
-    """Paths that are still free in an export; letter case and ways to write an accent make no difference."""
+    """Allocator of unique paths in an export. It ignores letter case and Unicode normalisation."""
 
     def __init__(self) -> None:
         self._files: set[str] = set()
@@ -60,7 +62,7 @@ class PathAllocator:
         self._next_numbers: dict[str, int] = {}
 
     def allocate(self, path: str) -> str:
-        """Take a path; if it is taken, the same one with a number."""
+        """Reserve a path and return it. If it is in use, add a number to its name."""
         folder, slash, name = path.rpartition("/")
         if slash:
             path = f"{self._resolve_folder(folder)}/{name}"
@@ -78,7 +80,7 @@ class PathAllocator:
         return _fold_path(path) not in self._files and _fold_path(path) not in self._folders
 
     def _resolve_folder(self, path: str) -> str:
-        """A folder as it was first spelled; another one where a file has its name."""
+        """Return a folder's path as it was first spelled. Append "_" where a file has its name."""
         resolved = ""
         for part in path.split("/"):
             resolved = f"{resolved}/{part}" if resolved else part
@@ -89,7 +91,7 @@ class PathAllocator:
 
 
 def matches_ignoring_number(path: str, preferred_path: str) -> bool:
-    """Whether a path is the wanted one, or that one with a number."""
+    """Tell whether `path` equals `preferred_path`, with or without a number such as " (2)"."""
     stem, extension = _split_suffix(path)
     return path == preferred_path or _TRAILING_NUMBER.sub("", stem) + extension == preferred_path
 

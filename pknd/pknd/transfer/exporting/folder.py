@@ -1,4 +1,4 @@
-"""Folder that an export writes, and may write again: it changes no other file than its own."""
+"""Target folder of an export, which may be repeated. An export changes only the files that exports wrote."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and expor
 
 
 class ExportFolder:
-    """An exported folder with what the last export noted of it. All methods block."""
+    """An export's target folder, with the manifests of the previous export. All methods block."""
 
     def __init__(self, root: Path, last_copy_checker: LastCopyChecker) -> None:
         """Open a folder, or make it.
@@ -78,7 +78,7 @@ class ExportFolder:
 
     @property
     def previous_paths(self) -> Mapping[Cid, str]:
-        """The items of the last export with their paths."""
+        """The path of each item in the previous export."""
         paths = {}
         for path, manifest_entry in self._previous_files.items():
             with suppress(BadId):
@@ -87,13 +87,13 @@ class ExportFolder:
         return paths
 
     def last_copy_paths(self) -> set[str]:
-        """Find the files of the last export that may be last copies. No other item gets their paths."""
+        """Find the previous export's files that may be last copies. No other item gets their paths."""
         return {
             path for path in self._previous_files if (self.root / path).exists() and self._is_last_copy(path)
         }
 
     def has_generated_file(self, path: str) -> bool:
-        """Tell whether the last export wrote a file that belongs to no item."""
+        """Tell whether the previous export wrote this file for no item, as it does an index."""
         return path in self._previous_files and not self._previous_files[path].item
 
     def summary(
@@ -120,7 +120,9 @@ class ExportFolder:
         fields: ExportedFields | None = None,
         version: Cid | None = None,
     ) -> None:
-        """Write a file, unless it has these bytes already or is not ours; `time` in ms.
+        """Write a file, unless it has these bytes already, or the user made or changed it.
+
+        `time` becomes its modification time, in ms.
 
         Raises:
             DomainError: the disk refused.
@@ -130,7 +132,7 @@ class ExportFolder:
                 self._write(path, item, content, time, fields, version)
 
     def abort(self) -> None:
-        """Write no more, and note what was written: the next export has to know these files as its own."""
+        """Stop writing, and save the manifests so that the next export knows the files as its own."""
         with self._write_lock, suppress(OSError):
             self._is_aborted = True
             existing = {
@@ -169,7 +171,7 @@ class ExportFolder:
             if item is not None:
                 manifest_entry = self._last_copy_checker.with_origin(manifest_entry)
             if version is not None:
-                # The item may have got another since its text was read.
+                # The item may have got a newer version since its text was read.
                 manifest_entry = replace(manifest_entry, version=cid_text(version))
             disk_digest = _hash_file(target)
             if path in self._previous_files:
@@ -200,6 +202,7 @@ class ExportFolder:
             raise _write_error(target, error) from error
 
     def _save_last_copy(self, path: str, successor: ManifestEntry) -> None:
+        """Rename a file that is about to be overwritten, if it may be the last copy of its item."""
         if self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
             backup_path = set_aside(self.root / path).relative_to(self.root).as_posix()
             self._current_files[backup_path] = replace(self._previous_files[path], aside=True)
@@ -212,8 +215,10 @@ class ExportFolder:
         )
 
     def keep_if_unchanged(self, path: str, item: Cid, *, size: int, time: int) -> bool:
-        """Tell whether the file of a version lies there already: by its size and time, as large files are not
-        read again."""
+        """Keep an item's file if it is up to date, and tell whether it is.
+
+        Only size and modification time are compared, so that large files are not read again.
+        """
         manifest_entry = self._previous_files.get(path)
         if manifest_entry is None or manifest_entry.item != cid_text(item):
             return False
@@ -229,19 +234,19 @@ class ExportFolder:
         return False
 
     def has_newer_file(self, path: str, time: int) -> bool:
-        """Tell whether the last export left a file that is dated after `time`, in ms."""
+        """Tell whether the previous export's file at `path` is dated after `time`, in ms."""
         with suppress(OSError):
             return path in self._previous_files and (self.root / path).lstat().st_mtime_ns > time * 1_000_000
         return False
 
     def keep_previous(self, path: str) -> bool:
-        """Keep what the last export wrote at a path; return whether there is such a file."""
+        """Keep the previous export's file at `path`, and tell whether there is such a file."""
         if path in self._previous_files:
             self._current_files[path] = self._previous_files[path]
         return path in self._previous_files and (self.root / path).exists()
 
     def finish(self) -> None:
-        """Remove the files of the last export that this one neither wrote nor kept, and write the notes.
+        """Remove the previous export's files that were neither written nor kept. Write the manifests.
 
         A file that may be the last copy of its item stays.
 
@@ -306,7 +311,7 @@ class ExportFolder:
         return manifest_entry is not None and manifest_entry.digest == digest
 
     def _make_folders(self, path: str) -> bool:
-        """Make the folders above a file; False where one is a symbolic link or a file."""
+        """Make the folders above a file. Return False if one of them is a symbolic link or a file."""
         folder = self.root
         for part in path.split("/")[:-1]:
             folder /= part
@@ -323,7 +328,7 @@ class ExportFolder:
 
 @asynccontextmanager
 async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
-    """Finish a folder after its files were written, or break off if the export is interrupted."""
+    """Finish the folder when the block ends, or abort the export if the block raises."""
     try:
         yield
     except BaseException:
@@ -357,13 +362,13 @@ def _write_and_hash(path: Path, chunks: Iterable[bytes]) -> str:
 
 
 def _is_safe_subfolder(folder: str) -> bool:
-    """Whether the name of a folder in a note leads to a folder below: the note may be anybody's."""
+    """Tell whether a folder name from a manifest stays below the root. Manifests are not trusted."""
     parts = folder.split("/")
     return bool(folder) and "\0" not in folder and not {"", ".", ".."}.intersection(parts)
 
 
 def _hash_file(path: Path) -> str | None:
-    """The SHA-256 of a file; None where there is none, and an empty text where it is no regular file."""
+    """Return a file's SHA-256 in hex, None if it is missing, or "" if it is not a regular file."""
     try:
         if not stat.S_ISREG(path.lstat().st_mode):
             return ""

@@ -13,7 +13,7 @@ from pknd.formats.capture.fields.front_matter import ID_FIELD, ID_SCHEME, LINKS_
 from pknd.formats.capture.notes.export_manifest import ExportedFields
 
 _PLAIN_SCALAR = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
-"""Texts that are the same without quotes in YAML."""
+"""Strings that need no quotes in YAML."""
 _YAML_KEYWORDS = frozenset("y n yes no on off true false null".split())  # noqa: SIM905
 _DAY_MS = 86_400_000
 
@@ -26,8 +26,11 @@ def render_front_matter(
     aliases: Sequence[str] = (),
     links: Sequence[str] = (),
 ) -> str:
-    """Write the fields of an item. `author` is the name of another person, `links` are paths of files that
-    the text itself does not name."""
+    """Render an item's fields as YAML front matter.
+
+    `author` is the name of another person. `links` are the paths of linked files that the text itself does
+    not name.
+    """
     lines = ["---", f"title: {_yaml_string(fields.title)}"]
     if fields.tags:
         lines.append(f"tags: {_yaml_list(fields.tags)}")
@@ -53,7 +56,7 @@ def render_front_matter(
 
 
 def format_date(moment: int) -> str:
-    """Write a moment (ms since 1970) in UTC; a midnight is a day."""
+    """Format ms since 1970 as ISO 8601 in UTC. For midnight, give only the date."""
     when = datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=moment)
     return when.date().isoformat() if moment % _DAY_MS == 0 else when.isoformat(timespec="seconds") + "Z"
 

@@ -32,12 +32,15 @@ from pknd.storage.store.sources.web_pages import web_page_text
 
 _ENTRY_ID = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
 _PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
-"""By these an Atom feed and a podcast are known as pkn's."""
+"""Text that identifies an Atom feed or a podcast as written by pkn."""
 _HEAD_BYTES = 4096
 
 
 class LastCopyChecker:
-    """Judge of the files in an exported folder; all methods block. A `public` one is a site."""
+    """Checker of whether an exported file is the last copy of its item. All methods block.
+
+    `public` means that the export is a site.
+    """
 
     def __init__(self, env: Environment, view: PeopleView, *, public: bool = False) -> None:
         self._is_site = public
@@ -45,7 +48,7 @@ class LastCopyChecker:
         self._view = view
 
     def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
-        """Add to the note of a file what a later export needs to judge it."""
+        """Add the version, author, expiry and privacy to a manifest entry, for later exports to check."""
 
         def add_origin(db: sqlite3.Connection) -> ManifestEntry:
             if (current := current_version(db, parse_cid(manifest_entry.item))) is None:
@@ -60,7 +63,10 @@ class LastCopyChecker:
         return self._env.store.read_blocking(add_origin)
 
     def adopt_if_imported(self, path: Path, manifest_entry: ManifestEntry) -> ManifestEntry:
-        """Note that the user has imported a file. If it was a last copy, it belongs to the new item."""
+        """Mark a manifest entry as an original if the user has imported its file.
+
+        If the file was a last copy, the entry now belongs to the new item.
+        """
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
         if source is None or self._is_site or not path.exists():
             return manifest_entry
@@ -71,7 +77,10 @@ class LastCopyChecker:
         return replace(manifest_entry, original=True)
 
     def is_last_copy(self, path: Path, manifest_entry: ManifestEntry, *, rewritten: bool) -> bool:
-        """Tell whether the home lacks what a file has. `rewritten`: the export has its item's content."""
+        """Tell whether a file has something that the home lacks.
+
+        `rewritten` means that the current export has the content of the file's item.
+        """
         try:
             return self._env.store.read_blocking(
                 lambda db: self._is_last_copy(db, path, manifest_entry, rewritten)
@@ -112,7 +121,7 @@ class LastCopyChecker:
 
 
 def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a version has hidden comments or a saved web page, which no friend can give back."""
+    """Tell whether a version has hidden comments or a saved web page, which no peer can restore."""
     return bool(insertions_of(db, record)) or web_page_text(db, record) is not None
 
 
@@ -158,7 +167,7 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
 
 
 def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether the file at a path is no feed of pkn, or has an entry that the home lacks."""
+    """Tell whether the file at `path` is not a feed by pkn, or has an entry that the home lacks."""
     if not path.is_file():
         return False
     with open_regular(path) as file:
@@ -177,7 +186,7 @@ def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
 
 
 def _is_from_lost_period(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether a file was written in the time that the home has lost."""
+    """Tell whether a file was written in the period that the home lost in its last rollback."""
     rollback = last_rollback(db)
     return rollback is not None and rollback.as_of < path.lstat().st_mtime * 1000 < rollback.time
 

@@ -1,4 +1,4 @@
-"""Choice of the items to export, and of a path for each."""
+"""Selection of the items to export, and of a path for each."""
 
 from __future__ import annotations
 
@@ -42,8 +42,11 @@ _CO_WRITTEN_MESSAGE = "another person began it, so it is only in an export of ev
 
 @dataclass(slots=True)
 class ExportedItem:
-    """An item and its `path` in the export. `size` is that of its content, None where it has none. `source`
-    is the own file that it came from. `author` wrote the version in `row`, and `owner` began the item."""
+    """An item and its `path` in the export.
+
+    `size` is the size of its content, or None if it has none. `source` is the user's file that it was
+    published from. `author` wrote the version in `row`, and `owner` began the item.
+    """
 
     row: int
     item: Cid
@@ -59,7 +62,7 @@ class ExportedItem:
     aliases: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
     is_single_version: bool = True
-    """Whether readers get the version in `row` alone."""
+    """Whether readers see just the version in `row`, with no other version merged or pending."""
     rank: str | None = None
 
     @property
@@ -76,9 +79,10 @@ def select_versions(
     audience: str | None = None,
     accepts: Callable[[StoredRecord], bool] = lambda _: True,
 ) -> Iterator[StoredRecord]:
-    """Yield the version that stands for each item that a request means. A person's items are those they own.
+    """Yield one current version of each item that a request selects.
 
-    `accepts` decides on other people's pages of which the person wrote a current version.
+    A person's items are those that they own. `accepts` decides on other people's pages of which the person
+    wrote a current version.
 
     Raises:
         DomainError: there is no such person, or a tag is none.
@@ -116,7 +120,10 @@ def _iter_matching(db: sqlite3.Connection, item_filter: ItemFilter) -> Iterator[
 
 
 class CoWrittenFilter:
-    """Choice among pages that the user only co-wrote. Those of the last export stay, and others are named."""
+    """Filter for pages that the user only co-wrote.
+
+    It accepts those of the previous export, and reports the others in `notes`.
+    """
 
     def __init__(self, previous_items: Container[Cid]) -> None:
         self._previous_items = previous_items
@@ -131,8 +138,8 @@ class CoWrittenFilter:
 class ExportLayout:
     """The items of an export by their ids, each with its path.
 
-    `retained_paths` are paths of items that only the last
-    export chose."""
+    `retained_paths` belong to items that only the previous export selected.
+    """
 
     def __init__(self, retained_paths: Sequence[str]) -> None:
         self.items: dict[Cid, ExportedItem] = {}
@@ -148,12 +155,12 @@ class ExportLayout:
         self._ids_by_number.append(exported.item)
 
     def resolve_link(self, href: str, path: str) -> Cid | None:
-        """Find the item that a link in the file at `path` means."""
+        """Find the item that a link in the file at `path` leads to."""
         number = self._name_index.find(href, f"/{path}")
         return None if number is None else self._ids_by_number[number]
 
     def link_targets(self, exported: ExportedItem, links: Sequence[Cid]) -> list[LinkTarget]:
-        """The exported items that another one links to, and itself, which its record does not name."""
+        """List the exported items among `links`, and the item itself, which its record does not name."""
         linked = dict.fromkeys((*links, exported.item))
         return [_build_target(exported, self.items[cid]) for cid in linked if cid in self.items]
 
@@ -165,11 +172,13 @@ def build_layout(
     previous_paths: Mapping[Cid, str],
     last_copies: set[str],
 ) -> ExportLayout:
-    """Give each item a path. It lies as in its tree, else as its own file does. Items without a file
-    are called by their title, and those of other people lie below a folder with the person's name.
+    """Give each item a path: its place in the folder tree, or else that of its source file.
 
-    `previous_paths` has the paths of the last export: they stay, unless the item is called otherwise now. No
-    other item gets a path of `last_copies`.
+    Items without a file are named after their title. Other people's items go below a folder with the person's
+    name.
+
+    An item keeps its path from `previous_paths` unless it has another name now. No other item gets a path of
+    `last_copies`.
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = outermost_folders(import_roots(db))
@@ -189,7 +198,7 @@ def build_layout(
         {*retained_paths, *(last_copies - {previous_paths.get(cid) for cid in preferred_paths})}
     ):
         allocator.allocate(path)
-    # The oldest first, so that a newcomer gets the number.
+    # Oldest first, so that the newer of two items with one name gets the number.
     exported_items.sort(key=lambda exported: (exported.time, exported.item))
     moved = []
     for exported in exported_items:
@@ -218,7 +227,7 @@ def _has_head(db: sqlite3.Connection, item: Cid) -> bool:
 def describe_item(
     db: sqlite3.Connection, version: StoredRecord, source: Source | None = None
 ) -> ExportedItem:
-    """Describe an item, without a path yet."""
+    """Describe an item's version for the export. The path is not set yet."""
     record, item = version.record, version.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
@@ -258,6 +267,7 @@ def _preferred_path(
 
 
 def file_name(exported: ExportedItem) -> str:
+    """Return an item's portable file name, from its source file, its stored name or its title."""
     name = exported.name if exported.source is None else _decode_name(exported.source.name)
     if exported.is_markdown:
         if name is not None and text_media_type(name) == MARKDOWN:
@@ -267,7 +277,7 @@ def file_name(exported: ExportedItem) -> str:
 
 
 def _can_keep_path(path: str, preferred_path: str, source: Path | None) -> bool:
-    """Whether the path of the last export is still one for the item."""
+    """Tell whether an item's path in the previous export still suits it."""
     if matches_ignoring_number(path, preferred_path):
         return True
     # Which folder is the top one depends on the last imports.

@@ -60,17 +60,19 @@ from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE
 
 BATCH_SIZE = 100
 _MAX_TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
-"""An import leaves larger texts in their place, with their front matter. They are exported as they are."""
+"""An import leaves larger texts in place, with their front matter. So they are exported unchanged."""
 
 
 class MarkdownExport:
+    """Export of the selected items into a folder of Markdown files."""
+
     def __init__(self, env: Environment, people: CurrentView, contents: ContentReader) -> None:
         self._env = env
         self._people = people
         self._contents = contents
 
     async def run(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
-        """Write the chosen items, with progress and the summary last.
+        """Write the selected items. Yield progress, and then the summary.
 
         Raises:
             DomainError: the folder cannot be written, or a filter names nothing.
@@ -188,7 +190,7 @@ class MarkdownExport:
         view: PeopleView,
         version_warning: str,
     ) -> bytes:
-        """The text of an item with its fields, and with what was said about it."""
+        """Render an item's file: its front matter, its text, and the remarks on it."""
         item, files = body_of(version.record), self._env.store.files
         shared, merged, item_by_link, linked = read_shared_text(db, files, version)
         targets = [
@@ -229,7 +231,10 @@ async def write_items(
     fetcher: ContentFetcher,
     write: Callable[[ExportedItem, StoredRecord], None],
 ) -> AsyncGenerator[Progress, None]:
-    """Fetch contents, and call `write` in a thread. An item without its content keeps its earlier file."""
+    """Fetch the items' contents, and call `write` for each item in a thread.
+
+    An item whose content is missing keeps its file from the previous export.
+    """
 
     def write_batch(batch: Sequence[ExportedItem]) -> None:
         for exported in batch:
@@ -266,7 +271,7 @@ def has_front_matter(exported: ExportedItem) -> bool:
 
 
 class SharedText(NamedTuple):
-    """A text as its readers have it, with the item that each link means, and all that it links to."""
+    """A text as its readers see it, with the item that each link leads to, and all linked items."""
 
     text: str
     merged: ItemText | None
@@ -285,7 +290,7 @@ def read_shared_text(db: sqlite3.Connection, files: BlockFiles, version: StoredR
 
 
 def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, target: Cid) -> bool:
-    """Tell whether a link may become a path. That would give away the title of an item for fewer people."""
+    """Tell whether a link may become a path, which would reveal the title of an item with fewer readers."""
     if cid_text(target) not in text:
         return True
     readers = version.record.audience or PUBLIC
@@ -298,8 +303,11 @@ def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, 
 def _export_fields(
     exported: ExportedItem, version: StoredRecord, item: Item, view: PeopleView
 ) -> ExportedFields:
-    """The fields of an item. Others' items for some people are private here: an import of the export must
-    not give them to the user's own circle."""
+    """Build an item's front matter fields.
+
+    Other people's items that are not public become private, so that an import of the export does not share
+    them with the user's own circle.
+    """
     record = version.record
     audience = audience_label(view, record.audience or PUBLIC)
     if exported.owner != view.me and audience != PUBLIC:
@@ -312,7 +320,7 @@ def _export_fields(
 def _render_remarks(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, *, now: int
 ) -> str:
-    """Write what was said about an item as Markdown; empty where that is nothing. `now` in ms since 1970."""
+    """Render an item's comments and ratings as Markdown, or "" if it has none. `now` is in ms since 1970."""
     remarks = remarks_on(db, item, now=now)
     if not remarks.comments and not remarks.ratings:
         return ""
@@ -320,7 +328,7 @@ def _render_remarks(
 
 
 def _web_page_section(page: SavedPage) -> str:
-    """Write the saved web page of a bookmark as a quotation."""
+    """Render the saved web page of a bookmark as a quotation."""
     if page.is_markdown:
         return f"\n## Saved page\n\n{as_blockquote(page.text.replace(REMARKS_SEPARATOR.strip(), ''))}\n"
     text = page.text
@@ -351,7 +359,7 @@ def _remark_parts(
 
 
 def render_comment(author: str, date: str, quote: Quote | None, text: str) -> str:
-    """Write a comment as a quotation below its writer's name."""
+    """Render a comment as a Markdown quotation below its author's name."""
     passage = [] if quote is None else [f"> {_escape_markdown(quote.exact)}", ""]
     lines = (f"> {line}".rstrip() for line in (*passage, *text.splitlines()))
     return f"{_escape_markdown(author)}, {date}:\n\n" + "\n".join(lines)

@@ -52,6 +52,8 @@ _CONTENT_TIMEOUT_S = 30.0
 
 
 class FeedExport:
+    """Export of a feed to a file, with its media in a folder next to it."""
+
     def __init__(self, store: Store, writer: FeedWriter) -> None:
         self._store = store
         self._writer = writer
@@ -98,7 +100,7 @@ class FeedExport:
         )
 
     async def _save_content(self, item: ItemDetail, path: Path) -> bool:
-        """Save a content, unless it lies there already; whether it could be had."""
+        """Save an item's content, unless a file of its size is there. Return False if it is unavailable."""
         if path.exists() and path.stat().st_size == item.size:
             return True
         try:
@@ -120,7 +122,10 @@ def _media_file_name(item: ItemDetail) -> str:
 
 
 class OwnFeeds:
-    """`start_site` starts the web interface's server, and returns its address."""
+    """Service that exports the user's items as feeds, and serves such feeds on this machine.
+
+    `start_site` starts the web interface's server, and returns its address.
+    """
 
     def __init__(
         self, env: Environment, writer: FeedWriter, start_site: Callable[[], Awaitable[str]]
@@ -161,7 +166,7 @@ class OwnFeeds:
         return found
 
     async def read(self, secret: str, known_etag: str | None) -> tuple[str, bytes | None, str]:
-        """Return the mark of a served feed, its text unless the reader knows that mark, and its type.
+        """Return a served feed's ETag, XML and media type. The XML is None if `known_etag` is current.
 
         Raises:
             DomainError: no feed has this secret.
@@ -182,7 +187,7 @@ class OwnFeeds:
         return selection.etag, text, media_type
 
     async def read_content(self, secret: str, item: str, *, first: int, last: int | None) -> PayloadContent:
-        """Read the content of an item that a served feed may have.
+        """Read the content of an item that is allowed in a served feed.
 
         Raises:
             DomainError: no feed has this secret, or the item is not for its readers.

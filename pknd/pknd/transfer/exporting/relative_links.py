@@ -1,4 +1,4 @@
-"""Links of exported texts: they lead from file to file.
+"""Rewriting of the links in exported texts as relative links between files.
 
 A link stays as it was written if it leads to the right file in the export, too.
 """
@@ -20,10 +20,11 @@ _MARKDOWN_SUFFIX = ".md"
 
 @value_class
 class LinkTarget:
-    """An exported item that a text links to. `path` is where it lies in the export.
+    """An exported item that a text links to. `path` is its path in the export.
 
-    `is_same_relative_path`: the text
-    and it lie to each other as when the link was written."""
+    `is_same_relative_path` means that the path from the text to the item is the same as when the link was
+    written.
+    """
 
     item: Cid
     title: str
@@ -39,11 +40,10 @@ def with_relative_links(
     item_by_link: Mapping[str, Cid],
     resolve_link: Callable[[str], Cid | None],
 ) -> tuple[str, tuple[str, ...]]:
-    """Write the links of a text that lies at `path`, and return relative paths to the targets that it does
-    not name.
+    """Rewrite the links of the text at `path` as relative links.
 
-    `item_by_link` has the item of each link. `resolve_link` finds the item that a link would mean in the
-    export.
+    Return the new text, and the relative paths of the targets that the text does not name. `item_by_link` has
+    the item of each link. `resolve_link` finds the item that a link would lead to in the export.
     """
     if not targets:
         return text, ()
@@ -69,12 +69,12 @@ def with_relative_links(
 
 
 def relative_url(target: str, path: str) -> str:
-    """The address of a file, as a text at `path` has it."""
+    """Return the URL of the file `target`, relative to the text at `path`."""
     return quote(posixpath.relpath(target, posixpath.dirname(path) or "."), safe="/!$'*+,;=@~")
 
 
 def _resolves_as_path(link: FoundLink, path: str, target: str) -> bool:
-    """Whether programs that know nothing but paths find the target, too. Wiki links are names anyway."""
+    """Tell whether a link reaches `target` when read as a plain path. Wiki links are names, and pass."""
     if link.form is LinkForm.WIKI:
         return True
     link_path = unquote(link.target.partition("#")[0])
@@ -83,7 +83,7 @@ def _resolves_as_path(link: FoundLink, path: str, target: str) -> bool:
 
 
 def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple[int, int, str]:
-    """The part of the text to replace, and the new words."""
+    """Return the start and end of the text to replace for a link, and its replacement."""
     begin, end = link.begin, link.end
     _, hash_mark, fragment = link.target.partition("#")
     if link.form is LinkForm.WIKI:

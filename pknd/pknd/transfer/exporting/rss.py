@@ -21,7 +21,7 @@ _APPLE_MEDIA_TYPES = {"audio/mp4": "audio/x-m4a"}
 
 
 def render_rss(feed: AtomFeed, podcast: Podcast, *, now: int) -> bytes:
-    """Write the entries that have a recording. An empty podcast has been updated at `now` (ms)."""
+    """Serialise the entries that have a recording as RSS. An empty podcast is dated `now` (ms)."""
     episodes = [entry for entry in feed.entries if entry.media]
     title = podcast.title or feed.title or "Podcast"
     root = Element("rss", {"version": "2.0", **_NAMESPACES})
@@ -81,5 +81,5 @@ def _add_element(parent: Element, name: str, text: str, **attributes: str) -> No
 
 
 def _format_date(time: int) -> str:
-    """Write ms since 1970 as RFC 2822."""
+    """Format ms since 1970 as an RFC 2822 date."""
     return format_datetime(datetime.fromisoformat(format_timestamp(time)))

@@ -41,7 +41,7 @@ from pknd.transfer.exporting.team_layout import TeamLayout, shareable_name
 
 
 class TeamExport:
-    """One export. Each named section is an export of its own, in a subfolder."""
+    """One export of a team. Each requested section is an export of its own, in a subfolder."""
 
     def __init__(self, env: Environment, view: PeopleView, contents: ContentReader) -> None:
         self._env, self._view, self._contents = env, view, contents
@@ -49,7 +49,7 @@ class TeamExport:
         self._team_layouts: dict[Cid, TeamLayout] = {}
 
     async def run(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
-        """Write the team's items, with progress and the summary last.
+        """Write the team's items. Yield progress, and then the summary.
 
         Raises:
             DomainError: there is no such team or section, or the folder cannot be used.
@@ -65,7 +65,7 @@ class TeamExport:
             self._env.store, items, folder, fetcher, partial(self._write_item, folder, fetcher)
         )
         async with finish_or_abort(folder), aclosing(steps):
-            # First, so that an interrupted export is known as one too.
+            # The indexes come first, so that even an interrupted export is recognised as the team's.
             await asyncio.to_thread(self._write_indexes, folder, layouts)
             async for progress in steps:
                 yield progress
@@ -77,7 +77,7 @@ class TeamExport:
         yield folder.summary(len(items), fetcher.missing.values(), [*left_out, *fetcher.notes])
 
     def _open_folder(self, path: Path, team: AnyCircle) -> ExportFolder:
-        """Open a folder that is empty or has this team's export, since people hand on all of it."""
+        """Open a folder that is empty or has this team's export, since people share the whole folder."""
         folder = ExportFolder(path, LastCopyChecker(self._env, self._view))
         with suppress(OSError, CaptureError):
             if all(child.name.startswith(".") for child in path.iterdir()):

@@ -48,7 +48,10 @@ _ATTACHMENTS_FOLDER = "attachments"
 
 
 class TeamLayout:
-    """One team or section, whose paths begin with `prefix`. The constructor blocks."""
+    """Paths, index and table of contents for the export of one team or section.
+
+    All its paths begin with `prefix`. The constructor blocks.
+    """
 
     def __init__(
         self,
@@ -68,7 +71,7 @@ class TeamLayout:
         self._folders: dict[str, TeamFolder] = {}
         allocator.allocate(prefix + INDEX_NAME)
         selected = select_versions(db, ExportRequest("", everybody=True), view, now=now, audience=team.id)
-        # By id, so that namesakes keep their numbers when one is edited.
+        # Sort by id, so that items of the same name keep their numbers when one is edited.
         for version in sorted(selected, key=lambda version: version.record.item_id):
             self._add_item(version, allocator)
         self.table_of_contents = f"# {escape_markdown(team.name)}\n\n" + "".join(self._build_outline(TOP, ""))
@@ -116,7 +119,7 @@ class TeamLayout:
         )
 
     def _is_unused_attachment(self, attachment: Cid) -> bool:
-        """Tell whether only the trash and earlier versions show a file."""
+        """Tell whether only trashed pages and earlier versions show an attachment."""
         pages = linking_items(self._db, attachment)
         return bool(pages) and all(state_of(self._db, page).is_trashed for page in pages if pages[page])
 
@@ -131,7 +134,7 @@ class TeamLayout:
         for displayed in describe_comments(
             self._db, team_comments, self._view, versions=ids, files=self._blocks
         ):
-            # The shown text has the user's hidden words, and the record's has not.
+            # The displayed text includes the user's hidden comments. The record's text does not.
             record = records[displayed.id]
             if isinstance(body := record.body, Comment) and body.text != THREAD_MARK_TEXTS.get(
                 body.mark or ""
@@ -147,7 +150,7 @@ class TeamLayout:
                 )
 
     def _build_outline(self, folder: str, indent: str) -> Iterator[str]:
-        """Yield the lines of the contents below a folder, and note its settings and its front page."""
+        """Yield the table of contents below a folder, and record folder settings and front pages."""
         for child in self._tree.children(folder):
             if isinstance(child, Folder):
                 setting, front = (
@@ -178,5 +181,5 @@ class TeamLayout:
 
 
 def shareable_name(view: PeopleView, person: AuthorId) -> str:
-    """Name a person without the user's private name for them."""
+    """Return a name for a person that does not reveal the user's petname for them."""
     return view.names.get(person) or (did_key(person) if view.petname(person) else view.name(person)[0])

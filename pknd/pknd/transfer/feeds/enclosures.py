@@ -1,4 +1,4 @@
-"""Recordings, films and transcripts of entries, downloaded on request as private items."""
+"""Recordings, videos and transcripts of feed entries, downloaded on request as private items."""
 
 from __future__ import annotations
 
@@ -43,10 +43,10 @@ from pknd.storage.store.sources.feeds import (
 from pknd.transfer.feeds.partial_files import PartialFile
 
 _ENCLOSURE_LIMITS = FetchLimits(max_bytes=4 * 1024**3, seconds=3600)
-"""Enough for some hours of film."""
+"""Enough for a few hours of video."""
 _TRANSCRIPT_LIMITS = FetchLimits(max_bytes=MAX_ANALYSED_BYTES)
 _MAX_TRIES = 4
-"""Connections for one request. A further one follows only if the last has brought more of the file."""
+"""Attempts for one download. Another follows only if the last one received more of the file."""
 _PROGRESS_INTERVAL_S = 0.25
 _MAX_SUFFIX_CHARS = 6
 _PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
@@ -54,7 +54,7 @@ _PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
 
 @value_class
 class _DownloadPlan:
-    """The enclosure and transcripts of an entry, the network of its feed, and the earlier downloads."""
+    """An entry's enclosure and transcripts to download, its feed's network, and existing downloads."""
 
     entry: Record
     title: str
@@ -67,7 +67,7 @@ class _DownloadPlan:
 
 
 class EnclosureDownloader:
-    """Downloads of enclosures, one at a time."""
+    """Downloader of feed entries' enclosures, one at a time."""
 
     def __init__(self, env: Environment, publisher: Publisher, client: HttpClient) -> None:
         self._env = env
@@ -78,7 +78,7 @@ class EnclosureDownloader:
         self._partial_file: PartialFile | None = None
 
     async def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
-        """Download an enclosure and its transcript, unless they are here.
+        """Download an enclosure and its transcript, unless they are stored already.
 
         Their items link to the entry, and expire with it.
 
@@ -149,7 +149,7 @@ class EnclosureDownloader:
                 await asyncio.to_thread(file.discard)
 
     async def _receive(self, url: str, plan: _DownloadPlan, file: PartialFile) -> str:
-        """Fill a file, and return the media type that its server states."""
+        """Download into `file`, resuming after failures. Return the media type that the server states."""
         tries = 0
         while True:
             received_before, tries = file.received, tries + 1
@@ -197,7 +197,7 @@ class EnclosureDownloader:
 
 
 def _is_wrong_type(media_type: str, enclosure: StoredEnclosure) -> bool:
-    """Tell whether something else came in place of a recording, such as a server's error in JSON."""
+    """Tell whether something else was received instead of a recording, such as an error in JSON."""
     is_not_media = media_type.startswith("text/") or media_type.endswith(("json", "xml", OCTET_STREAM))
     return is_not_media and _PLAYABLE_TYPE.fullmatch(enclosure.media_type) is not None
 

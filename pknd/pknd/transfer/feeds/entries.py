@@ -43,14 +43,14 @@ from pknd.transfer.feeds.identity import assign_keys, find_orphaned_item, is_unc
 _MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
 _RENEWAL_DIVISOR = 8
-"""An entry that the feed still lists is kept on when this part of its time is left."""
+"""An entry that its feed still lists is renewed when its retention time divided by this is left."""
 _MEDIA_LABELS = {"audio": "Recording", "video": "Film", "image": "Picture"}
 _MAX_TITLE_CHARS = 80
 
 
 @value_class
 class PlannedEntry:
-    """An item to write for an entry, and what to remember of it once it has an id."""
+    """An item to write for a feed entry, and the rows to store for it once it has an id."""
 
     draft: UnsignedVersion
     entry: StoredEntry
@@ -59,9 +59,12 @@ class PlannedEntry:
 
 @value_class
 class EntriesPlan:
-    """`duplicates` are entries that another feed has brought already; `listed_keys` all that the feed has
-    now.
-    `renamed_keys` has the old and the new key of entries whose id has changed."""
+    """Changes to store after a feed was fetched.
+
+    `duplicates` are entries that have an item already, for example from another feed. `listed_keys` are the
+    keys of all entries that the feed has now. `renamed_keys` has the old and the new key of entries whose id
+    has changed.
+    """
 
     to_write: tuple[PlannedEntry, ...] = ()
     duplicates: tuple[StoredEntry, ...] = ()
@@ -69,21 +72,18 @@ class EntriesPlan:
     renamed_keys: tuple[tuple[bytes, bytes], ...] = ()
     enclosures: tuple[tuple[Cid, tuple[Enclosure, ...]], ...] = ()  # of known entries
     transcripts: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict)
-    """Their addresses for all listed entries, since a transcript often comes days later."""
+    """Transcript URLs of all listed entries, since a transcript often appears days later."""
 
     @property
     def new_count(self) -> int:
-        """How many entries are new."""
+        """The number of new entries to write."""
         return sum(planned.draft.item is None for planned in self.to_write)
 
 
 def plan_entries(
     db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, retention_ms: int
 ) -> EntriesPlan:
-    """Decide what to write for the entries of a feed, oldest first.
-
-    `retention_ms`: ms until an entry is deleted.
-    """
+    """Decide what to write for a feed's entries, oldest first. An entry expires after `retention_ms`."""
     stored_entries = entries_of(db, feed.number)
     by_address = entries_by_url_digest(db, [digest_of(entry.url) for entry in facts.entries if entry.url])
     to_write: list[PlannedEntry] = []
@@ -166,7 +166,7 @@ def plan_entries(
 def prepare_entry_updates(
     plan: EntriesPlan, signed_drafts: Sequence[SignedDraft], feed: int, *, now: int
 ) -> Callable[[sqlite3.Connection], None]:
-    """Note what was written, in the transaction that writes it."""
+    """Return a function that stores the plan's entry rows, for the transaction that writes the items."""
 
     def store_entries(db: sqlite3.Connection) -> None:
         rename_entries(db, feed, plan.renamed_keys)
@@ -227,13 +227,13 @@ def _needs_new_version(previous: StoredEntry, digest: bytes, *, now: int, retent
 
 
 def _is_untouched(db: sqlite3.Connection, previous: StoredEntry) -> bool:
-    """Whether the current version is the feed's: neither retracted nor edited by the user."""
+    """Tell whether an entry's current version is the feed's: neither retracted nor edited by the user."""
     heads = [version.record for version in stored_versions(db, previous.item) if version.head]
     return bool(heads) and all(head.id == previous.record or read_feed_entry(head) for head in heads)
 
 
 def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:
-    """Capture an entry as a bookmark with its text, its author and where its recordings are."""
+    """Convert an entry into a bookmark with its text, its author and links to its recordings."""
     source = feed.title or facts.title
     byline = ", ".join(escape_markdown(part) for part in (entry.author, source) if part)
     enclosures = "\n".join(

@@ -1,4 +1,4 @@
-"""Identity of entries: the key under which each one of a feed is remembered.
+"""Identity of feed entries: the key under which each entry is stored.
 
 An id should name one entry for ever. But sites renumber their entries, and some give one id to all. So
 address, title, text and date are compared as well.
@@ -24,15 +24,16 @@ from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
 _DAY_MS = 86_400_000
 _MAX_UNCUT_TITLE_CHARS = 60
-"""A record may have cut a title that is longer."""
+"""A record's title that is longer than this may have been truncated."""
 
 
 @value_class
 class ListedEntry:
-    """Entry that a feed lists.
+    """An entry that a feed lists, with the digests that identify it.
 
-    `guid` is the digest of its id; `fallback_key` is its key if another entry has that.
-    `address` is the digest of an address that is its own, and `digest` that of all but its id."""
+    `guid` is the digest of its id. `fallback_key` is its key if another entry has that `guid`. `address` is
+    the digest of its URL, if that is unique to it. `digest` covers everything but its id.
+    """
 
     entry: FeedEntry
     parsed: ParsedContent
@@ -45,7 +46,7 @@ class ListedEntry:
 def list_distinct_entries(
     facts: FeedFacts, parse_content: Callable[[FeedEntry], ParsedContent]
 ) -> list[ListedEntry]:
-    """List the entries of a feed, oldest first, and one that is repeated once."""
+    """List a feed's entries with their digests, oldest first and without repetitions."""
     distinct = {_duplicate_key(entry, facts.site): entry for entry in reversed(facts.entries)}
     url_counts = Counter(entry.url for entry in distinct.values())
     listed = []
@@ -68,7 +69,7 @@ def list_distinct_entries(
 
 
 def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
-    """Select what is equal if a feed lists an entry twice."""
+    """Return the fields that are equal if a feed lists the same entry twice."""
     time = entry.time if entry.url in ("", site, entry.id) else None
     return entry.id or entry.text, entry.url, entry.title or entry.text, entry.enclosures, time
 
@@ -76,7 +77,7 @@ def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
 def assign_keys(
     db: sqlite3.Connection, entries: list[ListedEntry], stored_entries: Mapping[bytes, StoredEntry]
 ) -> dict[bytes, tuple[ListedEntry, StoredEntry | None]]:
-    """Give each entry its key, and the remembered entry that it continues, which may have had another key."""
+    """Give each entry its key, and the stored entry that it continues, which may have had another key."""
 
     @cache
     def load_record(key: bytes) -> Record | None:
@@ -129,7 +130,7 @@ def assign_keys(
 
 
 def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | None:
-    """Find an item of this entry that no feed here knows. Earlier releases did not name its feed."""
+    """Find an item of this entry that belongs to no feed here. Earlier releases did not name its feed."""
     rows = db.execute(
         f"SELECT block FROM record WHERE url {'=' if listed.parsed.url else 'IS'} ? AND dated IS ?"  # noqa: S608
         f" AND kind = 'bookmark' AND +author = {OWNER_SQL}"
@@ -146,7 +147,7 @@ def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | 
 
 
 def is_unchanged(db: sqlite3.Connection, listed: ListedEntry, previous: StoredEntry) -> bool:
-    """Tell whether the item of an entry says all that the entry says."""
+    """Tell whether an entry's stored item still has the entry's title, URL, tags, date and text."""
     stored, parsed = get_record(db, previous.record), listed.parsed
     if stored is None or not isinstance(item := stored.record.body, Item):
         return False
@@ -157,7 +158,7 @@ def is_unchanged(db: sqlite3.Connection, listed: ListedEntry, previous: StoredEn
 
 
 def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | None) -> bool:
-    """Tell whether two entries are one, whatever their ids."""
+    """Tell whether a listed entry and a stored one are the same entry, whatever their ids."""
     same_address = listed.address is not None and listed.address == previous.address
     if record is None or not isinstance(item := record.body, Item):
         # The user has retracted it, and it must not come again.
@@ -177,7 +178,10 @@ def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | 
 def _is_revised_entry(
     listed: ListedEntry, previous: StoredEntry, record: Record | None, *, is_shared: bool
 ) -> bool:
-    """Tell whether an entry continues the one that had its id. `is_shared`: others have that id too."""
+    """Tell whether an entry continues the stored one with its id.
+
+    `is_shared` means that other listed entries have that id too.
+    """
     if listed.address is None or previous.address is None:
         return not is_shared
     if listed.address == previous.address:

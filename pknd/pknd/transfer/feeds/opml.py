@@ -1,4 +1,4 @@
-"""List of feeds as an OPML file, which other readers of feeds import."""
+"""List of feeds as an OPML file, which other feed readers can import."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pknd.storage.store.sources.feeds import StoredFeed
 
 
 def render_opml(feeds: Iterable[StoredFeed]) -> str:
-    """Write the feeds; their tags are categories."""
+    """Serialise feeds as OPML. Their tags become categories."""
     lines = [
         '<?xml version="1.0" encoding="UTF-8"?>',
         '<opml version="2.0">',

@@ -1,4 +1,4 @@
-"""Downloads in progress, on disk, so that one that broke off goes on, also after a restart."""
+"""Unfinished downloads on disk, so that an interrupted one can be resumed, even after a restart."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ from pknd.formats.http_client.ranges import BodyVersion
 _MAX_PARTIAL_FILES = 3
 """Unfinished downloads that stay on disk. Each may have gigabytes."""
 _CHECKPOINT_BYTES = 8 * 1024 * 1024
-"""A crash loses at most this much of a download."""
+"""Bytes between two checkpoints. A crash loses at most this much of a download."""
 
 
 class PartialFile:
-    """The `Sink` of one download, in a folder of its own. `check_room` raises if the disk is too full."""
+    """A resumable download's file, in a folder of its own. It is a `Sink` for the HTTP client.
+
+    `check_room` raises if the disk is too full.
+    """
 
     def __init__(self, path: Path, check_room: Callable[[int], None]) -> None:
-        """Take up an earlier download into `path`, if there is one. Blocking."""
+        """Open `path`, and resume an earlier download into it if there is one. Blocking."""
         self.path, self._checkpoint_path, self._check_room = path, path.with_name("version"), check_room
         self.received = 0
         self.version: BodyVersion | None = None
@@ -35,7 +38,7 @@ class PartialFile:
         for old_download in other_downloads[_MAX_PARTIAL_FILES - 1 :]:
             _delete(old_download)
         path.parent.mkdir(exist_ok=True)
-        # Without a readable note the download begins again.
+        # Without a readable checkpoint the download begins again.
         with suppress(FileNotFoundError, ValueError):
             match json.loads(self._checkpoint_path.read_bytes()):
                 case [str(validator), int(size), int(received)] if 0 < received <= path.stat().st_size:
@@ -72,7 +75,7 @@ class PartialFile:
         self._checkpointed_bytes = self.received
 
     def close(self) -> None:
-        """Close the file, so that a later download can go on from it. Blocking."""
+        """Close the file, so that a later download can resume it. Blocking."""
         with self._write_lock, self._file:
             self._save_checkpoint()
 

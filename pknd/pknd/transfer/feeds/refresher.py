@@ -1,4 +1,4 @@
-"""Looks at feeds: one request at a time to a host, and no sooner than its server allows."""
+"""Polling of feeds: one request at a time to each host, and no sooner than its server allows."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ from pknd.transfer.feeds.schedule import (
 )
 
 FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
-"""A daily podcast lists thousands of episodes."""
+"""Limits for fetching a feed. They are generous, since a daily podcast lists thousands of episodes."""
 _MAX_PARALLEL_HOSTS = 4
 _DUE_CHECK_INTERVAL_S = 60.0
 _CATCH_UP_TIMEOUT_S = 20.0
 _MOVE_RETRY_MS = 24 * HOUR_MS
-"""A new address may catch up while the old feed stays unchanged."""
+"""Time between attempts to follow a move. The new address may catch up while the old feed stays unchanged."""
 _MISSING_LOGIN_REASON = "lacks your login"
 _PUBLIC_QUERY_PARAMETERS = ("feed", "format")
 """WordPress and Squarespace name their public feeds by these parameters."""
@@ -58,7 +58,10 @@ _PUBLIC_QUERY_PARAMETERS = ("feed", "format")
 
 @value_class
 class RefreshResult:
-    """A feed after a look. `problem` None: all went well. `paused_until`: as its server asked."""
+    """Result of refreshing one feed.
+
+    `problem` is None if all went well. `paused_until` is the end of the pause that its server asked for.
+    """
 
     feed: StoredFeed
     new_count: int = 0
@@ -68,11 +71,11 @@ class RefreshResult:
 
 
 class NoFeedError(DomainError):
-    """An address with neither a feed nor a web page that names one."""
+    """Error for an address with neither a feed nor a web page that names one."""
 
 
 class FeedRefresher:
-    """`is_online` tells whether this machine has a network."""
+    """Poller that fetches feeds and stores their entries. `is_online` tells whether there is a network."""
 
     def __init__(
         self,
@@ -94,7 +97,7 @@ class FeedRefresher:
 
     @property
     def default_interval_ms(self) -> int:
-        """Milliseconds between two looks at a feed that has no time of its own."""
+        """Milliseconds between two refreshes of a feed that has no interval of its own."""
         return round(self._config.config.feed_hours * 3_600_000)
 
     @property
@@ -102,7 +105,7 @@ class FeedRefresher:
         return round(self._config.config.feed_days * 86_400_000)
 
     async def run(self, wait_for_sync: Callable[[float], Awaitable[None]]) -> None:
-        """Look at each feed when it is due, as long as the daemon runs."""
+        """Refresh each feed when it is due, as long as the daemon runs."""
         wakeup = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
             await extend_retention(self._env, self._publisher)
@@ -118,7 +121,7 @@ class FeedRefresher:
     async def refresh_feeds(
         self, feeds: Sequence[StoredFeed], on_result: Callable[[RefreshResult], None] = lambda result: None
     ) -> list[RefreshResult]:
-        """Look at several feeds. `on_result` hears of each one as it is done."""
+        """Refresh several feeds, and call `on_result` after each. Offline, only local feeds are refreshed."""
         is_online = await asyncio.to_thread(self._is_online)
         reachable = [feed for feed in feeds if is_online or _is_local_url(feed.url)]
         semaphore = asyncio.Semaphore(_MAX_PARALLEL_HOSTS)
@@ -189,7 +192,7 @@ class FeedRefresher:
 
     async def _refresh_feed(self, feed: StoredFeed) -> RefreshResult:
         async with self._host_locks[_host(feed.url)]:
-            # It may have been looked at, or removed, while it waited for its turn.
+            # The feed may have been refreshed or removed while it waited for the lock.
             current = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
             if current is None or current.looked != feed.looked:
                 return RefreshResult(current or feed)
@@ -301,7 +304,7 @@ class FeedRefresher:
     async def _fetch_feed(
         self, feed: StoredFeed, found_in: NetworkScope
     ) -> tuple[FetchResult, FeedFacts | None]:
-        """Fetch a feed; without facts where it has not changed, or cannot be read."""
+        """Fetch and parse a feed. The facts are None if it has not changed, or cannot be read."""
         response = await self._client.fetch(
             feed.url,
             limits=FEED_LIMITS,
@@ -335,12 +338,12 @@ def _with_validators(feed: StoredFeed, response: FetchResult) -> StoredFeed:
 
 
 def _without_secrets(url: str) -> str:
-    """A subscriber's feed may name itself without the password or token."""
+    """Strip the login and query from a URL. A subscriber's feed may name itself without them."""
     return str(parse_web_address(url).with_user(None).with_query(None))
 
 
 def _loses_access(old: str, new: str) -> bool:
-    """Tell whether a new address lacks a password or a token of the query, whatever episodes it lists."""
+    """Tell whether a new URL lacks the old one's login or a query token, whatever episodes it lists."""
     before, after = parse_web_address(old), parse_web_address(new)
     values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (before.user, before.password, *values)

@@ -1,4 +1,4 @@
-"""Versions that make marked entries stay for good, and downloads as long as their entries."""
+"""Retention of feed items: marked entries stay for good, and downloads as long as their entries."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ from pknd.storage.store.store import Store
 
 
 async def extend_retention(env: Environment, publisher: Publisher) -> None:
+    """Make entries that the user has marked permanent, and keep downloads as long as their entries."""
     store = env.store
     if await store.read(touched_duplicates):
         await store.write(prefer_touched_duplicates)
@@ -45,6 +46,7 @@ async def extend_retention(env: Environment, publisher: Publisher) -> None:
 
 
 async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires: int | None) -> None:
+    """Write an unchanged version of an item that `expires` at another time, or never if that is None."""
     try:
         if draft := await store.read(lambda db: _draft_unchanged_version(db, store, item, publisher.people)):
             [signed_draft] = await publisher.sign([replace(draft, expires=expires)])
@@ -59,7 +61,7 @@ async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires:
 def _draft_unchanged_version(
     db: sqlite3.Connection, store: Store, item: Cid, people: PeopleView
 ) -> UnsignedVersion | None:
-    """Draft an unchanged version of an expiring item. Only a computer with its content does that."""
+    """Draft an unchanged version of an expiring item. Only a machine that has its content does so."""
     state, current = state_of(db, item), current_version(db, item)
     if current is None or current.record.expires is None or state.is_trashed:
         return None

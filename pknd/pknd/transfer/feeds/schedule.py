@@ -1,4 +1,4 @@
-"""When to look at a feed next: pure decisions."""
+"""Pure functions that decide when to refresh a feed next."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 MIN_INTERVAL_MS = 5 * MINUTE_MS
 FAILURE_THRESHOLD = 5
-"""After so many failures in a row there is at most one request an hour, whoever asks for it."""
+"""After this many failures in a row there is at most one request an hour, even on the user's command."""
 _MAX_WAIT_MS = 24 * HOUR_MS
 _JITTER = 0.1
-"""Feeds that were added together are not looked at together for ever."""
+"""Random variation of the interval, so that feeds that were added together drift apart."""
 
 
 def schedule_after_success(
     feed: StoredFeed, *, now: int, default_interval_ms: int, random: float
 ) -> StoredFeed:
-    """`default_interval_ms` in ms; `random` is from 0 to 1."""
+    """Return the feed with its next refresh scheduled after a success. `random` is from 0 to 1."""
     due = now + round((feed.every or default_interval_ms) * (1 + _JITTER * (2 * random - 1)))
     return replace(feed, looked=now, due=due, not_before=0, failures=0, problem=None)
 
@@ -34,7 +34,10 @@ def schedule_after_failure(
     status: int | None,
     retry_after: int | None,
 ) -> StoredFeed:
-    """Wait longer after each failure, and as long as the server asks for (`retry_after` in seconds)."""
+    """Return the feed with its next refresh scheduled after a failure.
+
+    The wait grows with each failure, and is at least as long as the server asks (`retry_after`, in seconds).
+    """
     if status == HTTPStatus.GONE:
         return replace(feed, looked=now, due=None, failures=feed.failures + 1, problem=problem)
     failures = feed.failures + 1

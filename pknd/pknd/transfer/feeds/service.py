@@ -1,4 +1,4 @@
-"""Feeds of the control API: add, list, remove, refresh."""
+"""Feed operations of the control API: add, list, remove and refresh."""
 
 from __future__ import annotations
 
@@ -176,8 +176,11 @@ class FeedService:
         return entry_rows(db, _find_feed(db, feed).number if feed else None, now=self._env.now())
 
     async def remove(self, ref: str, *, entries: bool) -> RemovedFeed:
-        """Stop following a feed. `entries`: retract its entries as well, but for those that the user has
-        tagged, rated, commented on or edited."""
+        """Stop following a feed.
+
+        With `entries`, also retract its entries, except those that the user has tagged, rated, commented on
+        or edited.
+        """
         feed = await self._env.store.read(lambda db: _find_feed(db, ref))
         description = await self._describe_feed(feed)
         retracted: Sequence[str] = ()
@@ -196,7 +199,7 @@ class FeedService:
         return RemovedFeed(description, len(retracted))
 
     async def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]:
-        """Look at feeds now, except where a site must be left alone."""
+        """Refresh feeds now, except those whose server must not be asked again yet."""
 
         def select_feeds(db: sqlite3.Connection) -> list[StoredFeed]:
             if request.feeds:
@@ -248,7 +251,7 @@ class FeedService:
         return self._downloader.download(request)
 
     async def export_opml(self) -> FeedList:
-        """Write the feeds as an OPML file."""
+        """Return the followed feeds as the text of an OPML file."""
         return FeedList(render_opml(await self._env.store.read(all_feeds)))
 
     async def count_new(self, path: Path) -> int:
@@ -341,7 +344,7 @@ class FeedService:
 
 
 _END_OF_RESULTS = RefreshResult(StoredFeed(0, ""))
-"""Stands behind the last feed of a refresh."""
+"""Sentinel that follows the last result of a refresh in the queue."""
 
 
 def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
@@ -349,7 +352,7 @@ def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
 
 
 def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
-    """Store a feed, and tell whether it is new."""
+    """Store a feed unless its URL is followed. Return the stored feed, and whether it is new."""
     known = feed_by_url(db, feed.url)
     if known is not None:
         return known, False
@@ -385,7 +388,7 @@ def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
 
 
 def _usable_tags(tags: Sequence[str]) -> tuple[str, ...]:
-    """Make tags of the names of folders: without invisible characters, and cut to the length of a tag."""
+    """Turn an OPML file's folder names into tags: without invisible characters, and cut to length."""
     visible = ("".join(char for char in tag if char.isprintable() or char in "\u200c\u200d") for tag in tags)
     cut = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
     return clean_tags(tag for tag in cut if tag.strip("# "))

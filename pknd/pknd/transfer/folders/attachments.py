@@ -13,18 +13,19 @@ from pknd.formats.capture.files.regular_files import open_regular
 _MAX_READ_BYTES = 1024 * 1024
 _ATTACHABLE_TEXT_SUFFIXES = (".txt", ".html", ".htm")
 _ALPHANUMERIC_RUN = re.compile(rb"[a-z0-9]+")
-"""A link may write all other characters in another way."""
+"""Characters that every link spells the same way. All others may be escaped or encoded."""
 
 
 def is_note(path: str) -> bool:
-    """Tell whether a file may show others."""
+    """Tell whether a file is a note, which may show other files."""
     return path.lower().endswith(NOTE_SUFFIXES)
 
 
 def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> set[str]:
-    """Find those of some files that a waiting note may show; blocking.
+    """Find the `files` that a note among the `waiting` ones may show. Blocking.
 
-    They go out together with it, since the note decides who may see them. A doubtful one counts as shown.
+    They are published together with the note, since it decides who may see them. In doubt, a file counts as
+    shown.
     """
     candidates = {
         path for path in files if not is_note(path) or path.lower().endswith(_ATTACHABLE_TEXT_SUFFIXES)
@@ -42,7 +43,7 @@ def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> se
 
 
 def _are_plain_texts(*paths: str) -> bool:
-    """A plain text that another one names is a note of its own."""
+    """Tell whether all are `.txt` files. One that another plain text names is a note of its own."""
     return all(path.lower().endswith(".txt") for path in paths)
 
 

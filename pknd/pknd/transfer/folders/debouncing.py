@@ -1,4 +1,4 @@
-"""Files that have changed, and since when each of them rests."""
+"""Debouncing of file changes. A file has settled when its text has not changed for the rest period."""
 
 from __future__ import annotations
 
@@ -7,13 +7,16 @@ from collections.abc import Mapping
 from pkn_protocol.values import dataclass, value_class
 
 MAX_REST_PERIODS = 60
-"""A file that keeps changing goes out after so many times the rest: an hour by default."""
+"""A file that keeps changing is published after this many rest periods: an hour by default."""
 
 
 @value_class
 class FileState:
-    """State of a file: `stamp` changes with each save, `content_digest` only with another text. `age_s` is in
-    seconds since its last change."""
+    """State of a file at one moment.
+
+    `stamp` changes with each save, `content_digest` only with the text. `age_s` is the time since its last
+    change.
+    """
 
     stamp: bytes
     content_digest: bytes
@@ -23,7 +26,10 @@ class FileState:
 
 @dataclass(slots=True)
 class _WaitingFile:
-    """File that has not been published yet. Times in seconds; it causes no scan before `deferred_until`."""
+    """A changed file that is not published yet.
+
+    Times are in seconds. The file causes no scan before `deferred_until`.
+    """
 
     state: FileState
     first_change_at: float
@@ -32,8 +38,10 @@ class _WaitingFile:
 
 
 class ChangeDebouncer:
-    """Changed files of one folder until they have rested. A save without a new text does not start the rest
-    again: editors save open files that nobody changes."""
+    """Changed files of one folder, which wait until they have been unchanged for `rest_s` seconds.
+
+    A save without a new text does not restart the wait, since editors save open files that have not changed.
+    """
 
     def __init__(self, rest_s: float) -> None:
         self._rest_s = rest_s
@@ -51,9 +59,10 @@ class ChangeDebouncer:
         return {path: waiting.state for path, waiting in self._files.items()}
 
     def update(self, changed: Mapping[str, FileState], now: float, event_at: float | None = None) -> None:
-        """Take in all changed files as they are at `now`. Others no longer wait.
+        """Record the states of all changed files at `now`. Other files no longer wait.
 
-        A large folder is scanned seconds after the event that was `event_at`. That time counts as rest.
+        A large folder is scanned seconds after the event at `event_at`. That time counts towards the rest
+        period.
         """
         for path in self._files.keys() - changed.keys():
             del self._files[path]
@@ -68,22 +77,22 @@ class ChangeDebouncer:
             waiting.state = state
 
     def settled_files(self, now: float) -> dict[str, FileState]:
-        """Return the files that have rested at `now`. Held ones too: their note may be among them."""
+        """Return the files that have settled at `now`. Deferred ones too, as their note may be among them."""
         return {
             path: waiting.state for path, waiting in self._files.items() if self._settle_time(waiting) <= now
         }
 
     def discard(self, path: str) -> None:
-        """Forget a file that went out."""
+        """Forget a file that has been handled."""
         self._files.pop(path, None)
 
     def defer(self, path: str, until: float) -> None:
-        """Keep a file that has rested until a later time."""
+        """Keep a settled file waiting until a later time."""
         self._files[path].deferred_until = until
 
     @property
     def next_due_time(self) -> float | None:
-        """The time at which the next file will have rested."""
+        """The time at which the next file will have settled, or None if no file waits."""
         return min(
             (max(waiting.deferred_until, self._settle_time(waiting)) for waiting in self._files.values()),
             default=None,

@@ -1,4 +1,4 @@
-"""Events of the file system for a set of folders, through watchfiles."""
+"""Watching of a set of folders for file system events, through watchfiles."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from pathlib import Path
 from pkn_system import system
 
 _DEBOUNCE_MS = 400
-"""Changes within this time are told together."""
+"""Changes within this time are reported together."""
 _POLL_INTERVAL_MS = 200
-"""Between two looks of the watching thread at what the system has told it."""
+"""Time between two checks of the watching thread for new events."""
 _ROOT_CHECK_INTERVAL_MS = 2000
-"""Time between checks of a tree's root. Windows does not report its renaming, and watches on there."""
+"""Time between checks of a tree's root. Windows does not report its renaming, and keeps watching it."""
 
 
 def _folder_identity(folder: str) -> tuple[int, int] | None:
@@ -30,8 +30,11 @@ def is_utf8_path(path: str) -> bool:
 
 
 class FolderWatcher:
-    """Watch on folders. `on_change` is called in the event loop's thread or any other, and says only that
-    something has changed: names that are not UTF-8 have no event of their own."""
+    """Watcher that calls `on_change` when something in a set of folders changes.
+
+    The call may come from any thread. It does not say what has changed, since names that are not UTF-8 have
+    no event of their own.
+    """
 
     def __init__(self, folders: Iterable[str], root: str, on_change: Callable[[], None]) -> None:
         """Begin to watch; blocking.
@@ -42,7 +45,7 @@ class FolderWatcher:
         """
         from watchfiles._rust_notify import RustNotify
 
-        # One watch a folder leaves out what imports leave out.
+        # With one watch for each folder, the folders that imports skip are not watched.
         is_recursive = system.has_recursive_watches
         paths = [root] if is_recursive else [folder for folder in sorted(folders) if is_utf8_path(folder)]
         self._root, self._root_identity = root, _folder_identity(root) if is_recursive else None
@@ -72,7 +75,7 @@ class FolderWatcher:
                         self._stop,
                     )
                 except Exception:
-                    # Once it has met a name that it cannot decode, it tells nothing else.
+                    # After a name that it cannot decode, watchfiles reports nothing else.
                     self.is_broken = True
                     self._on_change()
                     return

@@ -1,4 +1,4 @@
-"""One followed folder: notice changes, wait until they rest, and import them."""
+"""Following of one folder: notice changes, wait until the files have settled, and import them."""
 
 from __future__ import annotations
 
@@ -58,17 +58,17 @@ from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.scan import describe_failure
 
 WATCHED_SCAN_INTERVAL_S = 600.0
-"""Between two scans of a watched folder: an event may get lost."""
+"""Time between two scans of a watched folder. Scans are still needed, since an event may get lost."""
 UNWATCHED_SCAN_INTERVAL_S = 30.0
-"""Between two scans of a folder without events."""
+"""Time between two scans of a folder without reliable events."""
 AWAY_SCAN_INTERVAL_S = 2.0
 MIN_RETRY_DELAY_S, MAX_RETRY_DELAY_S = 10.0, 600.0
-"""Least and most time until a failed file is tried again. No event tells of the end of a lock."""
+"""Bounds of the delay before a failed file is tried again. No event reports that a lock has ended."""
 _DENIED_NOTICE = Notice(
     "pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED
 )
 IDLE_SCAN_SHARE, BUSY_SCAN_SHARE = 1 / 200, 1 / 50
-"""Most of the time that scans take while nothing changes, and while files change all the time."""
+"""The largest share of time for scans while nothing changes, and while files change constantly."""
 _MAX_NOTES = 200
 _ERASED_WORDS_NOTICE = Notice(
     f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
@@ -78,7 +78,7 @@ _WATCH_LIMIT_MESSAGE = "the system watches no more folders (on Linux: sysctl fs.
 
 @value_class
 class _KeptBackFile:
-    """File that waits for a yes. `source` is what was published from its path by then."""
+    """A file that waits for the user's approval. `source` is what had been published from its path."""
 
     stamp: bytes
     reason: str
@@ -86,7 +86,10 @@ class _KeptBackFile:
 
 
 class FolderFollower:
-    """Follower of one folder. `run` works until it is cancelled; the other attributes are for reports."""
+    """Publisher of the changes in one followed folder.
+
+    `run` works until it is cancelled. The public attributes are for reports.
+    """
 
     def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
         self.folder = folder
@@ -96,9 +99,9 @@ class FolderFollower:
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_NOTES)
         self.newly_ignored: set[Path] = set()
-        """Files and folders that are left out, though releases up to 0.6 took them."""
+        """Files and folders that are left out, though releases up to 0.6 imported them."""
         self.reported_paths: tuple[Path, ...] = ()
-        """The shared ones that the user has heard of. They stay listed until the daemon stops."""
+        """Ignored but still shared files that were reported. They stay listed until the daemon stops."""
         self._env = env
         self._importer = importer
         self._debouncer = ChangeDebouncer(folder.quiet_seconds)
@@ -110,7 +113,7 @@ class FolderFollower:
         self._problem_paths: set[str] = set()
         self._last_new_problem_at = 0.0
         self._early_note_stamps: set[bytes] = set()
-        """Stamps of the notes that went out while files waited. They may lack their links to these."""
+        """Stamps of notes published while other files had problems. They may lack links to those files."""
         self._known_stamps: set[bytes] = set()
         self._watcher: FolderWatcher | None = None
         self._watched_folders: frozenset[str] = frozenset()
@@ -124,7 +127,7 @@ class FolderFollower:
 
     @property
     def waiting_count(self) -> int:
-        """The number of changed files that are not out yet."""
+        """The number of changed files that are not published yet."""
         return len(self._debouncer)
 
     @property
@@ -137,7 +140,7 @@ class FolderFollower:
         ]
 
     async def list_kept_back(self) -> list[FileNote]:
-        """List the files and folders that wait for a yes."""
+        """List the files and folders that wait for the user's approval."""
         kept = dict(self._kept_back_files)
 
         def find_republished(db: sqlite3.Connection) -> list[str]:
@@ -154,7 +157,7 @@ class FolderFollower:
         return files + waiting_folders(self.skipped_files)
 
     async def share_kept_back(self, names: Collection[str]) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Publish the waiting files and folders with these names, as `list_kept_back` has them."""
+        """Publish the kept-back files and folders with these names, as `list_kept_back` gives them."""
         waiting = [
             *map(Path, self._kept_back_files),
             *(file.path for file in self.skipped_files if file.is_kept_back),
@@ -193,7 +196,7 @@ class FolderFollower:
                 yield step
 
     async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
-        """Take over the files of an import that wait for a yes. `stamps` has the states that it read."""
+        """Remember the files that an import kept back. `stamps` has the file states that it read."""
         reasons = {file.path: file.note for file in summary.kept_back}
         paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
 
@@ -209,6 +212,7 @@ class FolderFollower:
         } | kept
 
     def _kept_back_as_found(self) -> list[FoundFile]:
+        """Describe the kept-back files as `FoundFile` objects that an import leaves out."""
         root = self.folder.path
         return [
             FoundFile(Path(path), root, skip_reason=file.reason, is_kept_back=True)
@@ -247,7 +251,7 @@ class FolderFollower:
             self._wakeup.set()
 
     async def plan_import(self) -> tuple[PlannedFile, ...] | None:
-        """List the files that would be published now, with their audiences; None while the folder is away."""
+        """List the files that would be published now, with their audiences. None if the folder is away."""
         known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
         scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, self.folder, known))
         if scan_result is None:
@@ -270,10 +274,10 @@ class FolderFollower:
             self.state, self.state_note, self._is_dirty = STARTING, "", True
 
     async def _scan_and_publish(self) -> None:
-        """Scan the folder if it is time, and publish what has rested. If not, look at the waiting files."""
+        """If a scan is due, scan and publish the settled files. Otherwise recheck the waiting files."""
         now = self._env.monotonic()
         if now >= self._next_scan_time():
-            # Even a file that has rested is judged again: somebody may have added a key to it.
+            # Even a settled file is checked again, since the user may have added a secret key to it.
             await self._scan_folder(now)
             if settled := self._debouncer.settled_files(now):
                 await self._publish(settled, now)
@@ -283,8 +287,9 @@ class FolderFollower:
             )
 
     def _update_problems(self) -> None:
+        """Update the paths that failed or are unreadable. When one recovers, retry the others."""
         problems = {*self._failed, *(str(file.path) for file in self.skipped_files if file.cause)}
-        # A trouble lasts until its file is out.
+        # A problem lasts until its file is published.
         waiting = self._debouncer.waiting_files.items()
         problems.update(
             path for path, state in waiting if state is UNREADABLE_STATE or path in self._problem_paths
@@ -299,11 +304,11 @@ class FolderFollower:
         self._problem_paths = problems
 
     def _retry_delay(self, tried_at: float) -> float:
-        """Decide how long to wait after a failure: as long as the trouble has lasted."""
+        """Return the seconds to wait after a failure: as long as the problem has lasted, within bounds."""
         return min(max(tried_at - self._last_new_problem_at, MIN_RETRY_DELAY_S), MAX_RETRY_DELAY_S)
 
     def _next_scan_time(self) -> float:
-        """Decide when to scan the folder."""
+        """Return the monotonic time of the next scan."""
         times = [self._scanned_at + self._scan_interval()]
         if self._is_dirty:
             times.append(self._scanned_at + self._last_scan.duration_s / BUSY_SCAN_SHARE)
@@ -374,7 +379,7 @@ class FolderFollower:
         for path in self._failed.keys() - scan_result.changed.keys():
             del self._failed[path]
         await self._forget_stale_stamps(scan_result)
-        # The rest would only take memory until the next scan.
+        # The other stamps would only take memory until the next scan.
         scan_result.stamps = stamps
         if (
             frozenset(scan_result.folders) != self._watched_folders
@@ -384,7 +389,7 @@ class FolderFollower:
             await run_in_own_thread(partial(self._watch, frozenset(scan_result.folders)))
 
     def _should_import(self, path: str, now: float) -> bool:
-        """Tell whether to import a file; one that failed waits for a change or some time."""
+        """Tell whether to import a file. One that failed waits for a change or for its retry delay."""
         if (kept := self._kept_back_files.get(path)) is not None and kept.stamp == self._last_scan.stamps.get(
             path
         ):
@@ -395,7 +400,7 @@ class FolderFollower:
         return failed[1] + self._retry_delay(failed[1]) <= now
 
     async def _publish(self, settled: Mapping[str, FileState], now: float) -> None:
-        """Import files that have rested, each as one version."""
+        """Import the files that have settled, each as one version."""
         paths = await self._select_ready(settled, now)
         if not paths:
             return
@@ -470,7 +475,7 @@ class FolderFollower:
         self._is_dirty = True
 
     async def _select_ready(self, settled: Mapping[str, FileState], now: float) -> list[str]:
-        """Select the files that can go out now. An attachment waits for a note that may show it."""
+        """Select the files that can be published now. An attachment waits for a note that may show it."""
         waiting = [path for path in self._debouncer.waiting_files if path not in settled]
         deferred = await run_in_own_thread(partial(find_waiting_attachments, settled, waiting))
         deferred |= self._moves.find_dependent_files([*waiting, *deferred]).intersection(settled)
@@ -486,7 +491,7 @@ class FolderFollower:
         raise RuntimeError("the import had no summary")
 
     async def _report_empty_files(self, paths: Sequence[str]) -> None:
-        """Tell of published files that are empty now: a volume or a program may have failed."""
+        """Report published files that are empty now, since a volume or a program may have failed."""
         for path in paths:
             if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
                 self.file_notes[format_path(Path(path))] = (
@@ -494,7 +499,7 @@ class FolderFollower:
                 )
 
     def _record_file_notes(self, summary: ImportSummary) -> None:
-        """Keep what there is to say about single files."""
+        """Keep an import's messages about single files, for reports."""
         for file_note in summary.unconfirmed:
             self.file_notes[file_note.path] = (
                 f"the team already has it from {file_note.note}, so it is there twice now"
@@ -505,9 +510,9 @@ class FolderFollower:
             self.file_notes[file_note.path] = file_note.note
 
     async def _forget_stale_stamps(self, scan_result: FolderScan) -> None:
-        """Forget earlier states of files. A backup or a second renaming brings one back as a change."""
+        """Forget files' earlier stamps, so that restoring a backup or a former name counts as a change."""
         stale = self._known_stamps - set(scan_result.stamps.values())
-        # A file that is no longer ignored has to be looked at, even if it is unchanged.
+        # A file that is no longer ignored has to be checked, even if it is unchanged.
         stale |= self._known_stamps.intersection(
             scan_result.stamps.get(str(file.path)) for file in scan_result.skipped_files
         )
@@ -525,7 +530,7 @@ class FolderFollower:
         self._watch(frozenset())
 
     def _watch(self, folders: frozenset[str]) -> None:
-        """Watch these folders in place of the ones before; blocking."""
+        """Watch these folders instead of the previous ones. Blocking."""
         if self._watcher is not None:
             self._watcher.close()
         self._watcher, self._watched_folders = None, folders
@@ -561,7 +566,7 @@ def files_with_erased_words(summary: ImportSummary) -> list[str]:
 
 
 def _is_moved(folder: FollowedFolder) -> bool:
-    """Tell a renamed folder from one on an unplugged drive, whose neighbours are gone too."""
+    """Tell whether a missing folder was renamed. On an unplugged drive its neighbours are gone too."""
     try:
         return not folder.is_mount and not folder.path.exists() and any(folder.path.parent.iterdir())
     except OSError:

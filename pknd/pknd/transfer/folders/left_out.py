@@ -1,4 +1,4 @@
-"""Keep the memory of kept-back files up to date for one followed folder."""
+"""Recording of the files that one followed folder keeps back."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ from pknd.transfer.importing.kept_back_rows import (
 )
 
 _RELIST_INTERVAL_S = 600.0
-"""Between two listings of watched folders: an event may get lost."""
+"""Time between two listings of watched folders. Listings are still needed, since an event may get lost."""
 _MAX_BUSY_SHARE = 1 / 50
-"""Most of the time that listings take while ignored files change all the time."""
+"""The largest share of time for listings while ignored files change constantly."""
 
 
 class LeftOutRecorder:
@@ -51,7 +51,7 @@ class LeftOutRecorder:
         self._checked_stamps: dict[str, bytes] = {}
 
     async def run(self) -> None:
-        """Note the changes in ignored folders, until cancelled."""
+        """Record the changes in ignored folders, until cancelled."""
         try:
             while True:
                 await self._wakeup.wait()
@@ -62,7 +62,7 @@ class LeftOutRecorder:
             self.stop_watching()
 
     async def record_skipped(self, skipped_files: Sequence[FoundFile], *, has_events: bool) -> None:
-        """Remember what a scan has left out. This comes before anything of that scan is published."""
+        """Record the files that a scan has left out. Call this before publishing anything of that scan."""
         await self._store_paths(await run_in_own_thread(partial(single_files_to_remember, skipped_files)))
         folders = [
             file for file in skipped_files if file.remember_as in (ExclusionScope.FOLDER, ExclusionScope.TREE)
@@ -73,7 +73,7 @@ class LeftOutRecorder:
         await self._list_folders(is_due=is_due)
 
     async def record_kept_back_copies(self, stamps: Mapping[str, bytes]) -> None:
-        """Remember the changed files that are kept-back ones, before an edit hides that."""
+        """Record the changed files that match a kept-back file, before an edit hides the match."""
         unchecked = [path for path, stamp in stamps.items() if self._checked_stamps.get(path) != stamp]
         if unchecked:
             await self._write_rows(
@@ -138,6 +138,6 @@ def _rows_for_copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptB
         if any(row.reason == Reason.NARROWER for row in same_path_rows):
             continue
         if (row := build_lasting_row(marks, matched)) is not None:
-            # An audience that the user has added since is their yes, which the import has to see.
+            # An audience that the user has added since counts as approval, which the import has to see.
             rows.append(row._replace(names_readers=any(cause.names_readers for cause in matched)))
     return rows

@@ -37,17 +37,19 @@ from pknd.transfer.folders.scan import FolderScan
 from pknd.transfer.importing.missing_files import find_missing_files
 
 _MIN_SIMILARITY = 0.5
-"""Git's default for renamed files. A file that is so like a missing note may be that note."""
+"""Git's default for renames. A file that is this similar to a missing note may be that note."""
 _TEMPLATE_LINE = re.compile(r"#+ .*|.*[:?][*_]*")
 _MAX_COMPARED_TEXTS = 200
-"""Of each side, texts that are compared; a folder that was replaced whole is a new one."""
+"""The limit for new texts and for missing ones. A folder that was replaced entirely counts as new."""
 
 
 @value_class
 class MissingFiles:
-    """`paths` are those of published files that are not there. `renamed` has the earlier path of each renamed
-    file, and `gone_files` the items of the others. `doubted` are new files that may be notes for fewer
-    readers."""
+    """Published files that are no longer in a followed folder, and what became of them.
+
+    `paths` are their paths. `renamed` has the earlier path of each renamed file, and `gone_files` the items
+    of the others. `doubted` are new files that may be notes for fewer readers.
+    """
 
     paths: frozenset[bytes] = frozenset()
     renamed: Mapping[Path, Path] = field(default_factory=dict)
@@ -66,9 +68,10 @@ def check_missing_files(
     *,
     has_new_files: bool,
 ) -> MissingFiles:
-    """Find missing files; blocking. Renamed ones are recognised at once, before somebody changes them.
+    """Find the published files that a scan did not see. Blocking.
 
-    `previous` is the last result, and `has_new_files` says that there are new files since.
+    Renamed files are recognised at once, before the user changes them. `previous` is the last result, and
+    `has_new_files` says that files have appeared since.
     """
     published_paths = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
     present = set(map(os.fsencode, scan_result.stamps))
@@ -158,10 +161,10 @@ def _match_renamed_files(
     *,
     default_audience: str,
 ) -> MissingFiles:
-    """Find the earlier paths of new files among the `missing` ones; blocking.
+    """Find the earlier paths of new files among the `missing` ones. Blocking.
 
-    A file is the same if it has the same content, or all lines but the title. Less could be a template's
-    share. A file that was `gone` before is left to the import, which knows it by its content alone.
+    A file is the same if it has the same content, or all lines but the title. A smaller overlap could come
+    from a template. A file that was `gone` before is left to the import, which knows it by its content alone.
     No changed file continues an item with more readers than a new file gets (`default_audience`).
     """
     unmatched = {source.path: source for source in missing}
@@ -256,10 +259,7 @@ def _body_lines(text: str) -> set[str]:
 
 
 def _collect_phrases(text: str, common_lines: Container[str] | None = None) -> set[str]:
-    """Collect a text's phrases.
-
-    With `common_lines`, leave out those lines, and headings, labels and questions.
-    """
+    """Collect a text's phrases. With `common_lines`, skip those, and headings, labels and questions."""
     own_lines = [
         line
         for line in _nonblank_lines(text)

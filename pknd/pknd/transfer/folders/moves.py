@@ -1,4 +1,4 @@
-"""Texts of a followed folder that have changed places, noted before their files have rested."""
+"""Texts of a followed folder that have changed places, detected before their files have settled."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from pknd.transfer.importing.moved_texts import find_moves
 
 
 class MoveTracker:
+    """Tracker of texts that have moved from or to a path that is in use, as when two files swap names."""
+
     def __init__(self, files: BlockFiles) -> None:
         self.old_paths: dict[Path, Path] = {}
-        """The earlier path of each text whose old or new path is taken."""
+        """The old path, by the new path, of each text whose old or new path is in use."""
         self._files = files
         self._renamed: dict[Path, Path] = {}
         self._digests: dict[str, tuple[bytes, bytes]] = {}
@@ -26,7 +28,10 @@ class MoveTracker:
     def update(
         self, db: sqlite3.Connection, stamps: Mapping[str, bytes], renamed: Mapping[Path, Path]
     ) -> None:
-        """Take in a scan: the `stamps` of its changed files, and those whose old path is empty. Blocking."""
+        """Detect moves in a scan. Blocking.
+
+        `stamps` has its changed files, and `renamed` those whose old path is empty.
+        """
         previous_moves = {**self._renamed, **self.old_paths}
         self._renamed = dict(renamed)
         if not any(source_at(db, Path(path)) for path in stamps):
@@ -37,7 +42,7 @@ class MoveTracker:
         digests = {Path(path): content for path, (_, content) in self._digests.items()}
         self.old_paths = find_moves(db, self._files, digests)
         used_old_paths = set(self.old_paths.values())
-        # A moved file that is edited before it has rested is still the same.
+        # A moved file that is edited before it has settled is still the same.
         for path, old_path in previous_moves.items():
             if (
                 path in self.old_paths
@@ -56,7 +61,7 @@ class MoveTracker:
                 used_old_paths.add(old_path)
 
     def find_dependent_files(self, delayed: Iterable[str]) -> set[str]:
-        """Find the files that must wait for `delayed` ones, because items move between them."""
+        """Find the files that must wait for the `delayed` ones, because items move between them."""
         neighbours: dict[str, list[str]] = {}
         for path, old_path in self.old_paths.items():
             neighbours.setdefault(str(path), []).append(str(old_path))

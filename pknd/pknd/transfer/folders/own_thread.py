@@ -14,8 +14,7 @@ T = TypeVar("T")
 
 
 async def run_in_own_thread(work: Callable[[], T]) -> T:
-    """Run `work` in a thread of its own. If the call hangs, no other work waits for it, nor does the end of
-    the daemon."""
+    """Run `work` in a thread of its own, so that a hanging call blocks neither other work nor shutdown."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
 

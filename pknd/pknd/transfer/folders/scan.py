@@ -1,4 +1,4 @@
-"""One look at a followed folder: which files are new or changed, and which are left out."""
+"""One scan of a followed folder: which files are new or changed, and which are left out."""
 
 from __future__ import annotations
 
@@ -24,27 +24,27 @@ from pknd.transfer.importing.file_hashes import hash_file
 
 _STAMP_BYTES = 12
 _MAX_HASHED_BYTES = 1024 * 1024
-"""Of a larger file the size and time are compared, not the content."""
+"""Larger files are compared by their size and time, not by their content."""
 UNREADABLE_STATE = FileState(b"", b"", 1)
-"""Stands for a file that could not be read. It does not count as empty."""
+"""Placeholder state of a file that could not be read. It does not count as empty."""
 
 
 @dataclass(slots=True)
 class FolderScan:
-    """Files of a folder at one time.
+    """The files of a folder at one time.
 
-    `stamps` has the state of each file by its path, and `folders` those that the files lie in. An import
-    takes the `changed` files, whose state is not known yet. `skipped_files` are left out, or cannot be
+    `stamps` has a hash of each file's state by its path, and `folders` the folders that the files lie in. An
+    import takes the `changed` files, whose stamp is not known yet. `skipped_files` are left out, or cannot be
     imported.
     """
 
     known_stamps: AbstractSet[bytes] = frozenset()
     rechecks_ignore_rules: bool = False
-    """Ignore rules are applied to known files too."""
+    """Whether ignore rules are applied to known files too."""
     kept_back_marks: AbstractSet[bytes] = frozenset()
-    """Places and identities of the folders that were kept back as a whole."""
+    """Marks for the paths and identities of the folders that were kept back as a whole."""
     may_enter: Callable[[Path], bool] = field(default=lambda _: False)
-    """Tells whether such a folder is entered all the same."""
+    """Function that tells whether to enter a kept-back folder all the same."""
     stamps: dict[str, bytes] = field(default_factory=dict)
     folders: set[str] = field(default_factory=set)
     changed: dict[str, FoundFile] = field(default_factory=dict)
@@ -62,7 +62,7 @@ class FolderScan:
         return "this whole folder was left out before"
 
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
-        """Note the state of a file, and tell whether it is known."""
+        """Record a file's stamp, and tell whether the file is unchanged and can be skipped."""
         try:
             # On Windows the entry's own size and time may be old.
             file_stat = os.lstat(entry.path)
@@ -82,7 +82,7 @@ def scan_folder(
     rechecks_ignore_rules: bool = False,
     allowed: Sequence[Path] = (),
 ) -> FolderScan | None:
-    """Scan a folder; None while it is away. Blocking, for ever if a network drive hangs.
+    """Scan a folder, or return None while it is away. Blocking, for ever if a network drive hangs.
 
     It enters no folder that was kept back as a whole, except in the `allowed` ones.
     """
@@ -113,10 +113,9 @@ def scan_folder(
 
 
 def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[str, FileState]:
-    """Describe files as they are now; without those that are missing. Blocking.
+    """Read the current state of files, and omit those that are missing. Blocking.
 
-    `previous_states` has each file's last sighting: unless its state has changed, the content is not read
-    again.
+    `previous_states` has each file's last state. Its content is read again only if its stamp has changed.
     """
     states: dict[str, FileState] = {}
     for path, previous in previous_states.items():
@@ -143,7 +142,7 @@ def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[st
 
 
 def has_same_stamp(path: Path, stamp: bytes) -> bool:
-    """Tell whether a file is in the same state as before."""
+    """Tell whether a file still has this stamp, and so is unchanged."""
     try:
         return _compute_stamp(str(path), os.lstat(path)) == stamp
     except OSError:

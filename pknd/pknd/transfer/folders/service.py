@@ -1,4 +1,4 @@
-"""Followed folders of the control API."""
+"""Operations of the control API on followed folders."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ from pknd.transfer.importing.left_behind import (
 
 
 class FollowedFolderService:
-    """All followed folders. `run` follows them, and restarts a follower that fails."""
+    """Service for all followed folders. `run` follows them, and restarts a follower that fails."""
 
     def __init__(self, env: Environment, importer: Importer, config: ConfigFile) -> None:
         self._env = env
@@ -143,7 +143,7 @@ class FollowedFolderService:
         )
 
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Publish files that wait for the user's yes."""
+        """Publish kept-back files, which the user has now approved."""
         return self._find_follower(request.path).share_kept_back(frozenset(request.files))
 
     async def list_alerts(self) -> list[Alert]:
@@ -187,6 +187,7 @@ class FollowedFolderService:
         return alerts
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
+        """Find the items that are still shared though their files are ignored now, if not yet reported."""
         paths, people = list(follower.newly_ignored), self._importer.people
         return await self._env.store.read(
             partial(find_still_shared, paths=paths, people=people, only_unreported=True)
@@ -220,7 +221,7 @@ class FollowedFolderService:
         return description
 
     async def _folder_from_request(self, request: FollowRequest) -> FollowedFolder:
-        """Read a request, and complete it by what is known of the folder."""
+        """Validate a request, and complete it with the folder's current settings or the defaults."""
         path = await run_in_own_thread(lambda: canonical_path(Path(request.path)))
         for other in self._followers:
             if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
@@ -254,7 +255,7 @@ class FollowedFolderService:
         )
 
     def _find_follower(self, path: str) -> FolderFollower:
-        # A folder that is away has the spelling that it had.
+        # A folder that is away cannot be resolved, so the path is also tried as it was given.
         followed_path = next(
             (folder for folder in (canonical_path(Path(path)), Path(path)) if folder in self._followers), None
         )

@@ -1,4 +1,4 @@
-"""The closing account of an import: its pages, and how many of their links and pictures work."""
+"""The final report of an import: its number of pages, and how many of their links and pictures work."""
 
 from __future__ import annotations
 
@@ -21,13 +21,16 @@ _PICTURE_SUFFIX = re.compile(
     r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE
 )
 _NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
-"""Addresses for other programs, places in the same text, and citations such as [[1]]."""
+"""Matches URLs with a scheme, anchors in the same text, and citations such as [[1]]."""
 
 
 def build_import_report(
     db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> ImportAccount:
-    """Count what the readers get of the files that are items now, or would be after a dry run."""
+    """Count the pages and files of an import, and the links and pictures that their readers can open.
+
+    `plans` has the files that are items now, or that would be if this were no dry run.
+    """
     link_counts, page_count = Counter[tuple[bool, bool]](), 0
     titles_for = cache(
         lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True)

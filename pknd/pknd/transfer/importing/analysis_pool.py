@@ -16,16 +16,21 @@ from pknd.base.worker import Worker, WorkerFailed
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
 MIN_CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
-"""Text from which a first, second and third process saves more time than its start and its empty caches
-cost. With more of them the daemon is the limit."""
+"""Amounts of text, in characters, from which a first, second and third process is worth starting.
+
+A process must save more time than its start and its empty caches cost. With more than three, the daemon is
+the bottleneck.
+"""
 REPLY_TIMEOUT_S = 60.0
-"""For a reply. The longest text takes some seconds."""
+"""Time to wait for a worker's reply. The longest text takes some seconds."""
 _CHUNK_ITEMS = 64
 _CHUNK_CHARS = 256 * 1024
 
 
 class AnalysisPool:
-    """The processes of one import. Without one, or when one fails, the calling thread does the work.
+    """Pool of worker processes that analyse the texts of one import.
+
+    If there is no worker, or one fails, the calling thread does the work.
 
     All methods block. `close` may be called while another thread still uses the pool.
     """
@@ -38,14 +43,14 @@ class AnalysisPool:
         self._lock = threading.Lock()
 
     def scale_for(self, chars: int) -> None:
-        """Start as many processes as so much text is worth."""
+        """Start as many processes as are worthwhile for `chars` characters of text."""
         worker_count = sum(chars >= threshold for threshold in MIN_CHARS_FOR_PROCESS)
         with self._lock:
             while len(self._workers) < min(worker_count, self._max_workers):
                 self._workers.append(_QueuedWorker(self._timeout_s))
 
     def analyse(self, wordings: Sequence[AnalysisInput]) -> Iterator[TextAnalysis]:
-        """Begin the analysis now. The iterator waits for the results, in order."""
+        """Start analysing texts at once. Return an iterator that waits for the results, in order."""
         pending = [(chunk, self._submit_chunk(chunk)) for chunk in _split_into_chunks(wordings)]
         return (analysed for chunk, reply in pending for analysed in _collect_results(chunk, reply))
 
@@ -75,7 +80,7 @@ class _QueuedWorker:
         self._thread = ThreadPoolExecutor(1, "pkn-analysis")
 
     def submit(self, request: bytes) -> Future[bytes | None]:
-        """Queue a request. Its reply is None if the process has ended or is silent."""
+        """Queue a request. The future's result is None if the process has ended or times out."""
         return self._thread.submit(self._exchange, request)
 
     def close(self) -> None:

@@ -42,12 +42,12 @@ BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
 _MAX_UNGROUPED_FILES = 3
-"""A team's home lists so few imported files one by one."""
+"""A team's home page lists up to this many imported files one by one."""
 
 
 @dataclass(slots=True)
 class WriteProgress:
-    """Progress of an import. `stored` are numbers of files whose version is on disk."""
+    """Progress of an import's writing. `stored` has the numbers of the files whose versions are on disk."""
 
     stored: set[int] = field(default_factory=set)
     failed: dict[int, FailedFile] = field(default_factory=dict)
@@ -57,7 +57,10 @@ class WriteProgress:
 
 @dataclass(frozen=True, slots=True)
 class _DraftedBatch:
-    """Batch whose analysis has begun: by number the files, and their drafts with a notice for the user."""
+    """Batch whose analysis has begun. Contents and drafts are keyed by file number.
+
+    A draft may come with a notice for the user.
+    """
 
     parsed: dict[int, ParsedContent]
     drafts: dict[int, tuple[UnsignedVersion, str | None]]
@@ -65,7 +68,7 @@ class _DraftedBatch:
 
 
 class BatchWriter:
-    """Writer of the planned files of one import. `keep_metadata`: as in `UnsignedVersion`."""
+    """Writer of the planned files of one import. With `keep_metadata`, files keep their camera metadata."""
 
     def __init__(
         self,
@@ -93,7 +96,7 @@ class BatchWriter:
         """The field `batch`, which is the same in all new items that teams get from this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
-        """Write all files. A full volume ends it; what is stored by then stays."""
+        """Write all files, and yield progress. A full volume stops the writing, and stored files stay."""
         plans, progress = self._plans, self.progress
         if not plans:
             return
@@ -129,7 +132,7 @@ class BatchWriter:
             progress.is_volume_full = True
         finally:
             if store_task is not None:
-                # What was handed over is finished, also when nobody listens any more.
+                # Finish the batch that is being stored, even if the caller has stopped listening.
                 await asyncio.gather(store_task, return_exceptions=True)
 
     def _split_into_batches(self) -> list[list[int]]:
@@ -229,13 +232,13 @@ class BatchWriter:
         return signed_drafts
 
     def _link_handle_for(self, number: int) -> bytes:
-        """Name a file that is no item yet."""
+        """Return the random handle by which links name a file that is not an item yet."""
         if number not in self._plans:
             return NOWHERE
         return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
 
     async def _store_batch(self, signed_drafts: dict[int, SignedDraft]) -> None:
-        """Store a batch, and note its new items as those of this import."""
+        """Store a batch, and record that its new items belong to this import."""
         if not signed_drafts:
             return
 
@@ -273,7 +276,7 @@ class BatchWriter:
 
 
 def _volume_full_error(error: DomainError) -> DomainError:
-    """Word the error for each file that was not imported."""
+    """Build the error to report for each file that was not imported because the volume is full."""
     return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
 
 
@@ -292,7 +295,7 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     for number, targets in pending_targets.items():
         for target in targets:
             linked_by.setdefault(target, []).append(number)
-    # The first of a cycle is the one that most wait for.
+    # Break a cycle at the file that most others link to.
     most_linked = sorted(
         (number for number in pending_targets if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
     )

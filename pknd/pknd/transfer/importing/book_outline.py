@@ -24,7 +24,7 @@ _MARKUP = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
 
 
 class OutlineEntry(NamedTuple):
-    """A line of the contents. It contains the following lines of greater `depth`."""
+    """One line of a table of contents. The following lines of greater `depth` are nested in it."""
 
     depth: int
     label: str
@@ -33,7 +33,7 @@ class OutlineEntry(NamedTuple):
 
 
 class TreeLocation(NamedTuple):
-    """The place of an item in a tree."""
+    """The folder that an item is in, and whether the item is that folder's front page."""
 
     folder: str
     is_front_page: bool
@@ -78,7 +78,11 @@ def order_by_folder(
 
 
 def folder_titles(chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation]) -> dict[str, str]:
-    """Title folders by the outermost line that contains just their pages, else by their front page's line."""
+    """Map folders to the titles that a table of contents gives them.
+
+    A folder takes the label of the outermost line that contains exactly its pages, or else that of its front
+    page.
+    """
     chapter_locations = [
         None if chapter.item is None else locations.get(chapter.item) for chapter in chapters
     ]
@@ -111,8 +115,7 @@ def folder_titles(chapters: Sequence[OutlineEntry], locations: Mapping[Cid, Tree
 def choose_section_folders(
     chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation], new_items: Container[Cid]
 ) -> dict[Cid, str]:
-    """Choose folders for the `new_items` pages of a wiki whose files lie in one folder, by the lines above
-    them.
+    """Choose folders for the new pages of a flat wiki, from the sections of its table of contents.
 
     A section that has pages already keeps their folder, wherever people have put it.
     """
@@ -166,5 +169,6 @@ def choose_section_folders(
 
 
 def plain_label(label: str) -> str:
+    """Strip markup and extra whitespace from a label, and cut it to the length of a title."""
     text = " ".join(unescape(_MARKUP.sub(r"\1", label)).split())
     return text.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

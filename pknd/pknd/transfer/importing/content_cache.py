@@ -1,4 +1,4 @@
-"""Contents of files between the two passes of an import, in bounded memory."""
+"""Bounded cache of file contents between the two passes of an import."""
 
 from __future__ import annotations
 
@@ -8,26 +8,26 @@ from sys import getsizeof
 from pknd.formats.capture.parsed_content import ParsedContent
 
 MAX_CACHE_BYTES = 64 * 1024 * 1024
-"""Some 10,000 notes."""
+"""Enough for some 10,000 notes."""
 _LIST_OVERHEAD_BYTES = 1024
 """An estimate for the members of a file's lists, such as tags and links."""
 
 
 class ContentCache:
-    """Captured files by number."""
+    """Cache of parsed files by file number, with a limit on its total size."""
 
     def __init__(self, max_bytes: int = MAX_CACHE_BYTES) -> None:
         self._contents: dict[int, ParsedContent] = {}
         self._free_bytes = max_bytes
 
     def put(self, number: int, parsed: ParsedContent) -> None:
-        """Keep a file's content, if there is room for it."""
+        """Cache a file's content, if there is room for it."""
         if (size := _estimate_size(parsed)) <= self._free_bytes:
             self._contents[number] = parsed
             self._free_bytes -= size
 
     def take(self, number: int) -> ParsedContent | None:
-        """Remove and return a file's content; None if it was not kept."""
+        """Remove and return a file's content, or return None if it is not cached."""
         if (parsed := self._contents.pop(number, None)) is not None:
             self._free_bytes += _estimate_size(parsed)
         return parsed

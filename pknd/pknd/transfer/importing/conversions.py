@@ -70,15 +70,15 @@ _LOST_PICTURES = OmissionKind(
 
 @dataclass(slots=True)
 class PageConversions:
-    """The converted files of one import. Without any, it reads files as they are."""
+    """The files that one import converts to pages, and their attachments. Others are read as they are."""
 
     lost_pictures: dict[Path, int] = field(default_factory=dict)
     """The number of pictures that each page cannot show."""
     shape_warnings: dict[Path, str] = field(default_factory=dict)
-    """The warning for each page whose pictures may lack a covering shape."""
+    """The warning for each page whose pictures may show what a shape covered in the original."""
     _pages: dict[Path, ParsedContent | DomainError | OSError] = field(default_factory=dict)
     _attachments: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
-    """The converted file, and where the bytes lie, by the path that its page links to."""
+    """Maps the path that a page links to, to the converted file and the path of the attachment's bytes."""
     _documents: set[Path] = field(default_factory=set)
     _warnings: dict[Path, str] = field(default_factory=dict)
     _restricted: set[Path] = field(default_factory=set)
@@ -86,7 +86,7 @@ class PageConversions:
 
     @contextmanager
     def deferring_read_error(self, path: Path) -> Iterator[None]:
-        """Keep a failed read for `capture`, so that the file does not come in unchecked or unconverted."""
+        """Catch an OSError for `capture` to raise, so that no file is imported unchecked or unconverted."""
         try:
             yield
         except OSError as error:
@@ -95,7 +95,7 @@ class PageConversions:
     def without_wiki_internals(
         self, files: Sequence[Path], named_paths: Container[Path], omissions: Omissions
     ) -> list[Path]:
-        """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
+        """Filter out a DokuWiki's old revisions and settings, and record its restricted files. Blocking."""
         data_dir_of, access_rules, remaining = cache(find_data_folder), cache(AccessControlList), []
         for path in files:
             with self.deferring_read_error(path):
@@ -118,7 +118,7 @@ class PageConversions:
         *,
         wants_pages: bool,
     ) -> AsyncGenerator[Progress, None]:
-        """Convert files if the user has `wants_pages` for pages, and else those that became pages before."""
+        """Convert all suitable files if `wants_pages` is set, or else only those that became pages before."""
 
         def select_files(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
             selected = []
@@ -155,7 +155,7 @@ class PageConversions:
             self._add_attachments(path, page)
         except (DomainError, OSError) as error:
             if was_page or isinstance(error, OSError) or error.code == UNREADABLE:
-                # Its source must not take the place of the page.
+                # Fail the file, so that its unconverted source does not replace the page.
                 self._pages[path] = error
             elif isinstance(error, NoPandoc):
                 outcome = f"imported as source text, because {error.required_version} is not installed"
@@ -187,11 +187,11 @@ class PageConversions:
 
     @property
     def attachment_paths(self) -> KeysView[Path]:
-        """The pictures and originals of the pages."""
+        """The paths of the pictures and original documents that are attached to the pages."""
         return self._attachments.keys()
 
     def stable_path(self, path: Path) -> Path:
-        """Return the place by which a file is known from one import to the next."""
+        """Return the path that identifies a file from one import to the next."""
         if path not in self._attachments:
             return path
         file, stored_path = self._attachments[path]
@@ -199,14 +199,14 @@ class PageConversions:
         return _ATTACHMENTS_ROOT / make_import_key(str(file.parent)) / stored_path.name
 
     def path_on_disk(self, path: Path) -> Path:
-        """Return where a file's bytes are. Pictures and originals do not lie at their names."""
+        """Return the path of a file's bytes. Attached pictures and originals are stored under other paths."""
         return self._attachments[path][1] if path in self._attachments else path
 
     def is_page(self, path: Path) -> bool:
         return path in self._pages
 
     def is_document(self, path: Path) -> bool:
-        """Tell whether a page was a file that a note may have as its attachment."""
+        """Tell whether a page was converted from a document, which a note may have as its attachment."""
         return path in self._documents
 
     def item_name(self, path: Path) -> str:
@@ -216,7 +216,7 @@ class PageConversions:
         return page_name(path) if path in self._pages else utf8_file_name(path)
 
     def capture(self, path: Path) -> ParsedContent:
-        """Read a file, or what it has become. Blocking."""
+        """Parse a file, or return the page that it was converted to. Blocking."""
         if isinstance(parsed := self._pages.get(path), Exception):
             raise parsed
         if path in self._attachments:

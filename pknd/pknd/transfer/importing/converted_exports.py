@@ -1,4 +1,4 @@
-"""Exports of other programs while they are imported: the folder that each was written out into.
+"""Other programs' exports during an import, each with the temporary folder that it was converted into.
 
 An entry is known by its program and its key, not by a path. So a newer export in another file continues its
 items.
@@ -54,7 +54,7 @@ _SummaryLine = TypeVar("_SummaryLine", FailedFile, FileNote, GoneFile, IgnoredFi
 
 @value_class
 class ConvertedExport:
-    """Export that is imported from `file`, and was written out."""
+    """An export at `file`, converted into the temporary folder of `output`."""
 
     file: Path
     format: ExportFormat
@@ -63,24 +63,25 @@ class ConvertedExport:
 
     @property
     def stable_root(self) -> Path:
+        """The virtual folder that identifies this program's entries from one import to the next."""
         return EXPORTS_ROOT / self.format.slug
 
 
 @dataclass(slots=True)
 class ConvertedExports:
-    """All exports of one import; without any, files are read and known where they lie.
+    """All converted exports of one import. Other files are read and identified by their real paths.
 
-    `cache_key` has the size
-    and the time of each file that was named."""
+    `cache_key` has the size and the modification time of each file that the user named.
+    """
 
     exports: list[ConvertedExport] = field(default_factory=list)
     cache_key: tuple[object, ...] = ()
     omissions: Omissions = field(default_factory=Omissions)
-    """For the account of the whole import, also of one without exports."""
+    """Omissions for the report of the whole import, even if it has no exports."""
     conversions: PageConversions = field(default_factory=PageConversions)
     export_folders: ExportFolders = field(default_factory=ExportFolders)
     unreadable_paths: dict[Path, OSError] = field(default_factory=dict)
-    """Named files and folders that wait, because they may be exports."""
+    """Named files and folders that could not be read. They are postponed, because they may be exports."""
     _private_parts: dict[DetectedExport, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
     _display_paths: dict[Path, str] = field(default_factory=dict)
@@ -94,7 +95,7 @@ class ConvertedExports:
         return [export.stable_root for export in self.exports]
 
     def redirect_request(self, request: ImportRequest) -> ImportRequest:
-        """Ask for the folders in place of the exports."""
+        """Return the request with each export's path replaced by its temporary folder."""
         folders = {format_path(export.file): str(export.output.folder) for export in self.exports}
         paths = tuple(
             folders.get(path, path) for path in request.paths if Path(path) not in self.unreadable_paths
@@ -117,11 +118,11 @@ class ConvertedExports:
         return omissions
 
     def without_exports(self, paths: Sequence[Path]) -> list[Path]:
-        """Select paths that are no exports."""
+        """Return the paths that are not in the temporary folder of an export."""
         return [path for path in paths if self._locate_in_export(path / "-") is None]
 
     def convertible_files(self, files: Sequence[Path]) -> list[Path]:
-        """Select the files that may become pages. Those in an export are its attachments, or wiki markup."""
+        """Select the files that may become pages. Within an export only wiki markup may, not attachments."""
         convertible = []
         for path in filter(may_convert, files):
             with self.conversions.deferring_read_error(path):
@@ -140,7 +141,7 @@ class ConvertedExports:
         return self._unconverted_export_of(path) is not None or is_archive_or_export(path)
 
     def needs_link(self, path: Path) -> bool:
-        """Tell whether a file is an export's, and so only for the readers of pages that link it. Blocking."""
+        """Tell whether an export's file is only for the readers of the pages that link to it. Blocking."""
         if (location := self._locate_in_export(path)) is not None and not location[0].format.is_zipped_folder:
             # A wiki's reader writes only the files that its pages list.
             return not location[0].format.is_wiki and location[1] not in location[0].output.pages
@@ -150,7 +151,7 @@ class ConvertedExports:
         )
 
     def stable_path(self, path: Path) -> Path:
-        """Return the place by which a file is known from one import to the next."""
+        """Return the path that identifies a file from one import to the next."""
         location = self._locate_in_export(path)
         if location is None:
             stable_path = self.conversions.stable_path(path)
@@ -190,7 +191,10 @@ class ConvertedExports:
         return _with_folder_tag(parsed, location[1].split("/")[:-1])
 
     def with_display_paths(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
-        """Name entries by the export that the user gave."""
+        """Rewrite the paths in a progress event or summary to name the exports that the user gave.
+
+        A summary also gets the exports' own problems, remarks and ignored files.
+        """
         if not (self.exports or self._display_paths):
             return step
         if isinstance(step, Progress):
@@ -234,7 +238,7 @@ class ConvertedExports:
         )
 
     def remove_temp_folders(self) -> None:
-        """Delete what was written out; blocking."""
+        """Delete the temporary folders of the exports. Blocking."""
         for folder in self.folders:
             shutil.rmtree(folder, ignore_errors=True)
 

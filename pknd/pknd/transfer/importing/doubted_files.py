@@ -21,7 +21,10 @@ _END_OF_TIME = 2**63 - 1
 
 
 def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
-    """Set `is_doubted` for files that would be shared as new items; blocking. Return lasting doubts."""
+    """Set `is_doubted` on new shared files that the user may have retracted or kept private. Blocking.
+
+    Return the files whose doubt must be remembered for later imports.
+    """
     new_files = [
         scanned
         for scanned in scan.files.values()
@@ -60,7 +63,10 @@ def _may_have_lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: Aut
 def _find_known_roots(
     db: sqlite3.Connection, scan: ImportScan, lossy_rollback: Rollback | None, me: AuthorId
 ) -> list[Path]:
-    """List the folders that a lost state or another machine may know. The time of a copy says nothing."""
+    """List the root folders that were perhaps imported before a rollback, or on another machine.
+
+    File times are no help here, since the files may be copies.
+    """
     matched_sources = [] if scan.item_matcher is None else scan.item_matcher.matched_sources
     if lossy_rollback is not None:
         versions = (get_record(db, source.record) for source in matched_sources)

@@ -1,4 +1,4 @@
-"""Writing out of exports before they are imported, with progress."""
+"""Conversion of other programs' exports into temporary folders, before they are imported."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from pknd.transfer.importing.same_archives import assign_archive_keys
 
 _STEP_SECONDS = 0.2
 DRY_RUN_CACHE_SECONDS = 600.0
-"""After a dry run its user reads the list, and mostly imports the same files."""
+"""How long a dry run's converted exports are kept. The user reads the list, and mostly imports them next."""
 _STILL_SHARED = OmissionKind(
     "file in the export's folder",
     "files in the export's folder",
@@ -43,7 +43,7 @@ _STILL_SHARED = OmissionKind(
 
 
 class ExportConverter:
-    """Exports that are written out for imports. Those of the last dry run are kept for a while.
+    """Converter of exports into temporary folders. It caches the result of the last dry run for a while.
 
     `check_room` raises DomainError if the volume has no room for so many bytes.
     """
@@ -56,7 +56,7 @@ class ExportConverter:
     async def convert_exports(
         self, paths: Sequence[Path], converted: ConvertedExports, request: ImportRequest
     ) -> AsyncGenerator[Progress, None]:
-        """Write out those of some files and folders that are exports; others stay as they are.
+        """Convert each of `paths` that is an export, and add it to `converted`. Other paths are skipped.
 
         Raises:
             DomainError: an export is damaged or hostile, or the volume has no room for it.
@@ -94,7 +94,7 @@ class ExportConverter:
                 and unpacked.layout.page_pattern
                 and (earlier_files or await self._was_imported_as_files(path, request))
             ):
-                # Its pages are known by their paths. Unfolding would import each a second time.
+                # Its pages are known by their paths. Converting the export would import each a second time.
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.make_temporary_folder, name)
@@ -126,7 +126,7 @@ class ExportConverter:
                 problem = f"{format_path(path)} cannot be unpacked: {error.strerror or error}"
                 raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
-                # This follows a step that still writes into the folder.
+                # The same thread closes the generator, after any step that still writes into the folder.
                 closed = loop.run_in_executor(thread, entries.close)
                 thread.shutdown(wait=False)
                 await wait_for_thread(closed)
@@ -137,7 +137,7 @@ class ExportConverter:
                 await self._env.store.read(lambda db: assign_archive_keys(db, converted.exports))
 
     async def _was_imported_as_files(self, folder: Path, request: ImportRequest) -> bool:
-        """Tell whether a copy of Notion's folder came as plain files, which keep the ids in their names."""
+        """Tell whether a copy of a Notion folder was imported as plain files, whose names keep their ids."""
 
         def is_known(db: sqlite3.Connection) -> bool:
             names = {Path(name).stem for name in file_names_in(db, request.audience)}
@@ -146,7 +146,7 @@ class ExportConverter:
         return await self._env.store.read(is_known)
 
     async def clean_up(self, converted: ConvertedExports, *, should_cache: bool) -> None:
-        """Delete what was written out, or keep it for the next import of the same files."""
+        """Delete the temporary folders, or cache them for the next import of the same files."""
         if not converted.exports:
             return
         obsolete = converted
@@ -158,7 +158,7 @@ class ExportConverter:
         ):
             obsolete, self._cached = self._cached or ConvertedExports(), converted
             asyncio.get_running_loop().call_later(DRY_RUN_CACHE_SECONDS, self._expire_cache, converted)
-        # Whoever asked for the import may be gone by now.
+        # The caller may have been cancelled by now.
         await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))
 
     def _expire_cache(self, converted: ConvertedExports) -> None:
@@ -168,7 +168,10 @@ class ExportConverter:
 
 
 def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
-    """Replace the entries of an export by their folder, if all are named, as by `*` or a drop. Blocking."""
+    """Replace the paths of an export's entries by their folder, if all entries are named. Blocking.
+
+    That happens with `*` in a shell, or with drag and drop.
+    """
     named_paths = set(paths)
 
     def is_complete_export(folder: Path) -> bool:
@@ -186,6 +189,7 @@ def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
 
 
 def _is_forced_in(request: ImportRequest, path: Path) -> bool:
+    """Tell whether the request asks for a file even if an ignore rule leaves it out."""
     return request.everything or any(map(path.is_relative_to, request.also))
 
 
@@ -200,7 +204,7 @@ def _files_imported_from(db: sqlite3.Connection, folder: Path) -> dict[Path, str
 
 
 def _file_stamps(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
-    """Describe files so that a change is seen."""
+    """Return the path, size and modification time of each file, so that a change can be detected."""
     stamps = []
     for path in paths:
         stamp = (0, 0)
@@ -212,6 +216,6 @@ def _file_stamps(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
 
 
 def _convert_one_step(entries: Generator[int, None, None], monotonic: Callable[[], float]) -> bool:
-    """Write out entries for a moment; whether these were the last ones."""
+    """Convert entries for a short time. Return True if none is left."""
     end = monotonic() + _STEP_SECONDS
     return all(monotonic() < end for _ in entries)

@@ -1,4 +1,4 @@
-"""Marks by which a kept-back file is known again: hashes of its path, identity and content."""
+"""Hashes by which a kept-back file is recognised later: of its path, identity and content."""
 
 from __future__ import annotations
 
@@ -16,13 +16,18 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFile, Reason, hash_path
 
 MAX_HASHED_BYTES = 1024 * 1024
-"""A larger file is known by its size and its beginning."""
+"""A larger file is recognised by its size and this much of its beginning."""
 _AUDIENCE_FIELD = re.compile(rb"audience\W++(?!private)", re.IGNORECASE)
 _FRONT_MATTER_BYTES = 8 * 1024
 _BLANK_BYTES = b" \t\r\n\0\xef\xbb\xbf\xff\xfe"
 
 
 class FileHashes(NamedTuple):
+    """Hashes that identify a file or folder.
+
+    `identity` survives a renaming. `state` changes with the file's path, size, times or inode.
+    """
+
     path_hash: bytes
     identity: bytes | None
     state: bytes
@@ -33,7 +38,7 @@ class FileHashes(NamedTuple):
     def to_kept_back_row(
         self, reason: str, audience: str = PRIVATE, extent: Extent = Extent.FILE
     ) -> KeptBackFile:
-        """Make the row that remembers this file."""
+        """Build the database row that remembers this file as kept back."""
         return KeptBackFile(
             self.path_hash,
             self.content,
@@ -49,12 +54,12 @@ class FileHashes(NamedTuple):
         )
 
     def is_older_than(self, row: KeptBackFile) -> bool:
-        """Tell whether this file had its content first, as a note has before its backup."""
+        """Tell whether this file had its content before the row's file, as a note has before its backup."""
         return max(self.file_stat.st_mtime_ns, self.file_stat.st_ctime_ns) < row.written
 
 
 def hash_file(path: Path | str, *, read_content: bool = True) -> FileHashes | None:
-    """Take the marks of a file or folder; None if it has gone. Blocking."""
+    """Compute the hashes of a file or folder. Return None if it is missing. Blocking."""
     try:
         file_stat = os.lstat(path)
     except OSError:
@@ -82,7 +87,10 @@ def hash_file(path: Path | str, *, read_content: bool = True) -> FileHashes | No
 
 
 def read_file_head(path: Path | str) -> bytes:
-    """Read the beginning of a file. One that cannot be read is still known by its path and identity."""
+    """Read the beginning of a file. Return empty bytes if it is unreadable.
+
+    Such a file is still recognised by its path and identity.
+    """
     try:
         with open_regular(path) as file:
             return file.read(min(os.fstat(file.fileno()).st_size, MAX_HASHED_BYTES))
@@ -91,7 +99,10 @@ def read_file_head(path: Path | str) -> bytes:
 
 
 def hash_identity(path: Path | str, file_stat: os.stat_result) -> bytes | None:
-    """Hash what stays when a file is renamed. Inodes are reused, and devices get other numbers."""
+    """Hash a file's inode and birth time, which survive a renaming. Return None if it has no inode.
+
+    The inode alone would not do, since inodes are reused. Device numbers change, so they are left out.
+    """
     if not file_stat.st_ino:
         return None
     birth = system.birth_time(path, file_stat) or f"{file_stat.st_size} {file_stat.st_mtime_ns}"

@@ -14,12 +14,12 @@ from pknd.formats.capture.files.reading import format_path
 
 @value_class
 class SelectedFiles:
-    """Files of a followed folder that a walk found before; an import takes these and walks no more.
+    """Files of a followed folder that an earlier walk found. An import takes them without walking again.
 
-    A file gets the audience `default_audience` if nothing states another one. `keeps_audience`: an item
-    keeps its audience unless
-    the file states one, whatever the request asks for. `renamed` has the earlier paths of files. When all
-    are read, `postponed_paths` names those that are left for the next time.
+    A file gets `default_audience` if nothing states another one. With `keeps_audience`, an item keeps its
+    audience unless the file states one, whatever the request asks for. `renamed` has the earlier paths of
+    files. `postponed_paths` is called after all files are read, and names the files to leave for the next
+    import.
     """
 
     files: Sequence[FoundFile]
@@ -32,9 +32,9 @@ class SelectedFiles:
     maybe_renamed: Container[Path] = ()
     """New files that may be renamed notes for fewer readers. They stay private unless they state readers."""
     moves: Mapping[Path, Path] = field(default_factory=dict)
-    """Earlier paths of texts whose old or new path is taken."""
+    """Earlier paths of moved texts, where another file has the old path or had the new one."""
     allowed: Sequence[Path] = ()
-    """Kept-back files and folders that the user has said yes to."""
+    """Kept-back files and folders that the user has agreed to share."""
 
 
 def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
@@ -44,7 +44,7 @@ def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
 
 
 def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
-    """List what was left out, as the summary of an import has it."""
+    """List the ignored files and folders, for the summary of an import."""
     return tuple(
         IgnoredFile(format_path(file.path), file.skip_reason, file.is_secret, file.is_newly_skipped)
         for file in found_files
@@ -53,7 +53,7 @@ def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
 
 
 def waiting_folders(found_files: Iterable[FoundFile]) -> list[FileNote]:
-    """List the folders that wait for a yes as a whole."""
+    """List the folders that are kept back as a whole, until the user agrees to share them."""
     return [
         FileNote(format_path(folder.path), folder.skip_reason or "")
         for folder in found_files

@@ -1,7 +1,7 @@
-"""The folder that each imported file gets in its collection.
+"""Planning of the folder that each imported file gets in the tree.
 
-A file's path counts from the outermost folder that was imported for its readers. An item follows its file
-when that moves, and otherwise stays where people have put it.
+A file's path is relative to its import root: the outermost folder that was imported for its readers. An item
+follows its file when that moves, and otherwise stays where people have put it.
 """
 
 from __future__ import annotations
@@ -44,8 +44,10 @@ _PlanGroups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
 
 
 class ImportRoot(NamedTuple):
-    """Folder imported for `audience` into the tree's folder `destination`, and whether its names are
-    shared.
+    """Settings of a folder on the disk that was imported for `audience`.
+
+    `destination` is its folder in the tree. `shares_names` says whether readers see the names of its
+    subfolders.
     """
 
     shares_names: bool
@@ -73,10 +75,13 @@ def _root_setting(path: Path) -> Setting[Any]:
 
 @dataclass(slots=True)
 class FolderPlan:
-    """`paths` are for the files that are written, by number, and `moves` for the items of unchanged ones.
+    """The tree folders that the files of one import get.
 
-    `shared_folders` are the paths that others get. `awaiting_consent` and `name_clashes`: as in
-    ImportSummary. `without_folder_names` are the files whose folders the user has declined to name.
+    `paths` is for the files to write, by number, and `moves` for the items of unchanged files.
+    `shared_folders` are the paths that other people see. `without_folder_names` has the files whose folder
+    names the user has declined to share.
+
+    `awaiting_consent` and `name_clashes` become the fields "unasked" and "doubled" of `ImportSummary`.
     """
 
     paths: dict[int, str] = field(default_factory=dict)
@@ -94,7 +99,7 @@ class FolderPlan:
 
 
 def needs_folder_name_consent(db: sqlite3.Connection, folder: Path) -> bool:
-    """Tell whether a followed folder has subfolders whose names wait for the user's word."""
+    """Tell whether a followed folder has subfolders, and the user was never asked to share their names."""
     if any(get_import_root(db, path) for path in (folder, *folder.parents)):
         return False
     return any(Path(os.fsdecode(path)).parent != folder for path in source_paths_below(db, folder))
@@ -138,7 +143,7 @@ class FolderPlanner:
                 )
                 self._folder_plan.notes.append(FileNote(format_path(path), message))
             if root != path and shares_names is not None and (stored_root or not shares_names):
-                # The user's word on a part of an imported folder.
+                # Record the user's decision on a subfolder of an imported folder.
                 import_root = stored_root or ImportRoot(shares_names, audience, TOP)
                 self._folder_plan.roots[path] = import_root._replace(shares_names=shares_names)
         for root, groups in groups_by_root.items():
@@ -182,7 +187,10 @@ class FolderPlanner:
                 )
 
     def _would_reveal_name(self, root: Path, folder: Path, audience: str) -> bool:
-        """Tell whether a follower would share a new name from a private folder. Nobody reads its plan."""
+        """Tell whether following a private folder would share a new subfolder name.
+
+        No user reads the plan of a followed folder's import.
+        """
         import_root = self._stored_root(root)
         if (
             not self._scan.keeps_audience
@@ -204,7 +212,7 @@ class FolderPlanner:
         }
 
     def _find_root(self, folder: Path, audience: str, *, before_import: bool = False) -> Path | None:
-        """Find the folder from which a path counts now, or counted `before_import` this import."""
+        """Find the import root of a folder: the current one, or with `before_import` the previous one."""
         if (export := _outermost_root(folder, self._exports)) is not None:
             return None if before_import else export
         request = self._request
@@ -258,7 +266,10 @@ class FolderPlanner:
         return import_root.destination
 
     def _was_imported_flat(self, root: Path, groups: _PlanGroups) -> bool:
-        """Tell whether a folder was imported without names. One file at its top may have been published."""
+        """Tell whether a folder was imported before without the names of its subfolders.
+
+        A single file at its top does not count, since it may have been published by itself.
+        """
         earlier = [
             (folder, self._current_folder(plan.source.item))
             for (folder, _), group in groups.items()
@@ -277,7 +288,10 @@ class FolderPlanner:
         return bool(inner) and all(_strip_folders(path, [folder.name]) is None for folder, path in inner)
 
     def _infer_destination(self, root: Path, groups: _PlanGroups) -> str:
-        """Find where most files lie that were imported on another machine, or from another path."""
+        """Infer a root's tree folder from where most of its files' items are.
+
+        They were imported on another machine, or from another path.
+        """
         audiences = {audience for _, audience in groups}
         destination_counts = Counter(
             _strip_folders(self._current_folder(plan.source.item), folder.relative_to(root).parts)
@@ -306,10 +320,7 @@ class FolderPlanner:
         root: Path | None = None,
         flat_folder: str | None = None,
     ) -> None:
-        """Plan the files of one folder.
-
-        `flat_folder` is where they were put while its name was not shared.
-        """
+        """Plan the files of one folder. `flat_folder` is where they went while its name was not shared."""
         folder_plan, owners_by_name = self._folder_plan, cache(partial(self._owners_by_name, path, audience))
         for number, plan in group.items():
             team_file = self._scan.team_files.by_path.get(self._scan.path(number))
@@ -338,7 +349,7 @@ class FolderPlanner:
         root: Path | None,
         flat_folder: str | None,
     ) -> bool:
-        """Tell whether the item of an earlier file has to move to `path`. A person's move stays."""
+        """Tell whether the item of an already imported file must move to `path`. A person's move stays."""
         item, file = source.item, source.path
         current_folder = self._current_folder(item)
         if (current_folder or TOP) == path:
@@ -355,7 +366,7 @@ class FolderPlanner:
         if self._requested_folder is not None:
             export = None if root is None else self._exports.get(root)
             stored_root = None if root is None else self._stored_root(root if export is None else export.file)
-            # Only a repeated `--folder` is no new wish.
+            # A `--folder` asks for a move, unless it repeats the earlier one.
             if root is None or (
                 stored_root is not None and stored_root.destination != self._requested_folder
             ):
@@ -376,7 +387,7 @@ class FolderPlanner:
         return None if place is None else place.path
 
     def _owners_by_name(self, path: str, audience: str) -> dict[str, str]:
-        """Map the file names in a circle's folder to the people who brought them."""
+        """Map the file names in a circle's folder to the names of their owners."""
         if name_in(audience) is None:
             return {}
         people = self._people
@@ -389,7 +400,7 @@ class FolderPlanner:
         }
 
     def _fit_path(self, folder: Path, destination: str, subfolders: Sequence[str]) -> str:
-        """Make a path of names on the disk; as much of it as a record can hold."""
+        """Append the names of subfolders to `destination`, as far as a record's path can hold them."""
         path = destination
         for name in subfolders:
             longer = typed_path(f"{path}/{UNFIT.sub('-', name)}")
@@ -403,7 +414,7 @@ class FolderPlanner:
 
 
 def folder_history(db: sqlite3.Connection, item: Cid) -> set[str]:
-    """List all folders that an item has ever had."""
+    """Return all folders that an item has ever been in."""
     records = [stored.record for stored in state_records_of(db, item)]
     stated_paths = (record.body.path for record in records if isinstance(record.body, Item))
     placed_paths = (read_placement(record).path for record in records if record.kind == PLACE)

@@ -1,4 +1,4 @@
-"""The web addresses at which an imported wiki was, remembered for later imports of it."""
+"""The former web addresses of an imported wiki, remembered for later imports of it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _MIN_SHARED_NAMES = 3
 
 
 class _KnownWiki(NamedTuple):
-    """The path and the names are hashes, since a retraction leaves none of them behind."""
+    """A remembered wiki. Its path and file names are hashed, since none may remain after a retraction."""
 
     path: str
     audience: str | None
@@ -28,7 +28,10 @@ class _KnownWiki(NamedTuple):
 
 
 class FormerAddresses:
-    """The addresses that the user has `new_addresses` now, or else gave before. Blocking."""
+    """Lookup of a wiki's former web addresses. All methods block.
+
+    It returns `new_addresses` if the user gave any for this import, or else those that were given before.
+    """
 
     def __init__(
         self,
@@ -41,7 +44,7 @@ class FormerAddresses:
         self.has_changed = False
 
     def for_folder(self, root: Path, stable_path: Path) -> list[str]:
-        """List the addresses of an imported folder. `stable_path` is the path by which it is known."""
+        """Return the addresses of an imported folder, and remember new ones under its `stable_path`."""
         if not self._new_addresses and not self._known_wikis:
             return []
         name_hashes = [_hash(name) for name in sorted(list_folder_names(root))[:_MAX_NAMES]]
@@ -71,7 +74,10 @@ class FormerAddresses:
         return match.addresses if (match := next(same_path, None) or next(similar, None)) else []
 
     def for_export(self, program: str) -> list[str]:
-        """List the addresses of the wiki whose exports go to this audience. Each has another file name."""
+        """Return the addresses of the wiki that `program` exports for this audience.
+
+        The export's file name is not used, since each export has a different one.
+        """
         stable_path = EXPORTS_ROOT / program / (self._audience or "")
         return self.for_folder(stable_path, stable_path)
 

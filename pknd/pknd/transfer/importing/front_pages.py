@@ -26,7 +26,10 @@ from pknd.transfer.importing.scan import ImportScan
 
 
 def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleView, now: int) -> FolderChanges:
-    """Plan the moves, after the files of an import are stored; blocking. A person's move stays."""
+    """Plan the moves that make pages the front pages of their folders. Blocking.
+
+    Call it after the import's files are stored. It does not undo a move that a person has made.
+    """
     filing, claimed_folders = FolderChanges(), set[tuple[str, str]]()
     for name, state in _pages_beside_folders(db, scan):
         if state.path is None or reason_not_movable(state, people):
@@ -61,7 +64,7 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
 
 
 def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[tuple[str, ItemState]]:
-    """Yield the texts whose files lie beside a folder of their name, each after that name."""
+    """Yield (name, item state) for each text whose file lies beside a folder of the same name."""
     stable_paths = {scan.path(number): scanned.file.path for number, scanned in scan.files.items()}
     # A follower imports only what has changed, which may be the first subpage.
     for folder in {

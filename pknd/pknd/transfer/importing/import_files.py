@@ -89,9 +89,11 @@ _WITHDRAWN_REASON = (
 
 @dataclass(slots=True)
 class _ImportPlan:
-    """Plan of an import: `to_write` files by number, `to_relink` ones whose version may lack a link, and
-    notices on
-    others."""
+    """Plan of an import: what happens to each file, by its number.
+
+    `to_relink` lists the unchanged files whose versions may lack a link. `old_paths` has the earlier paths of
+    renamed files.
+    """
 
     to_write: dict[int, FilePlan] = field(default_factory=dict)
     unchanged: dict[int, FilePlan] = field(default_factory=dict)
@@ -105,7 +107,7 @@ class _ImportPlan:
     unconfirmed: list[FileNote] = field(default_factory=list)
 
     def add(self, number: int, plan: FilePlan, *, again: bool) -> None:
-        """Sort a file by its plan, which replaces any earlier one."""
+        """Record a file as unchanged, skipped or to be written. Its plan replaces any earlier one."""
         self.to_write.pop(number, None)
         if plan.moved_from is not None:
             self.old_paths.add(plan.moved_from)
@@ -132,6 +134,8 @@ class _ImportPlan:
 
 
 class Importer:
+    """Service that imports files, folders and other programs' exports as items."""
+
     def __init__(self, env: Environment, publisher: Publisher, config: ConfigFile) -> None:
         self._env = env
         self._publisher = publisher
@@ -141,7 +145,7 @@ class Importer:
 
     @property
     def people(self) -> PeopleView:
-        """The people and circles for whom files can be."""
+        """The people and circles that can be a file's audience."""
         return self._publisher.people
 
     async def run(
@@ -150,8 +154,10 @@ class Importer:
         selection: SelectedFiles | None = None,
         unreadable_paths: Mapping[Path, OSError] | None = None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Import, with progress events and the summary last. All files are read first, then written. Exports
-        of other programs are written out before. The named files `unreadable_paths` wait.
+        """Import the files of a request. Yield progress events, and the summary last.
+
+        Other programs' exports are converted first. Then all files are read, and only then written. The files
+        in `unreadable_paths` are left for a later import.
 
         One import writes at a time, since two could make two items of one file.
         """
@@ -320,7 +326,7 @@ class Importer:
         if not request.dry_run:
             if kept_back_check.has_changes:
                 await store.write(partial(kept_back_check.save, now=self._env.now()))
-            # First, since the doubt may come from the items that are noted next.
+            # Store the doubts first, since they may rest on the matched items that are stored next.
             if import_plan.doubted:
                 await self._env.store.write(partial(mark_maybe_retracted, files=import_plan.doubted))
             if scan.item_matcher is not None and (matched_sources := scan.item_matcher.matched_sources):
@@ -426,7 +432,7 @@ class Importer:
         )
 
     async def _remember_left_out(self, left_out: Sequence[FoundFile]) -> None:
-        """Remember what is left out, before anything is published."""
+        """Remember the files and folders that are left out, before anything is published."""
         store = self._env.store
         rows = await asyncio.to_thread(
             lambda: build_kept_back_rows(
@@ -470,7 +476,8 @@ class Importer:
                     plan.is_erased and not scanned.team_match.preconditions,
                 )
                 plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
-            # A follower does not open again what the user has closed.
+            # A followed folder does not turn an existing note into a page, since the user may have closed it
+            # to edits.
             elif request.pages and not (scan.keeps_audience and plan.current_id is not None):
                 plan = plan_as_page(db, plan)
             if scanned.file.path in scan.moves:
@@ -538,7 +545,7 @@ class Importer:
         return import_plan
 
     async def _move_items(self, folder_plan: FolderPlan) -> AsyncGenerator[Progress, None]:
-        """Move the items of unchanged files, while their earlier places are still noted."""
+        """Move the items of unchanged files to their new folders, while their old paths are still stored."""
         async for step in move_to_folders(self._env.store, self._publisher, folder_plan.moves):
             if isinstance(step, Progress):
                 yield step
@@ -550,7 +557,7 @@ class Importer:
     async def _mark_standalone(
         self, scan: ImportScan, named_paths: Container[Path], stored: Iterable[int]
     ) -> None:
-        """Note the pictures and documents that the user named one by one, and that no note shows."""
+        """Mark as standalone the pictures and documents that the user named, if no note embeds them."""
         files = (scan.files[number] for number in stored)
         paths = [
             scanned.file.path
@@ -569,7 +576,7 @@ class Importer:
             await self._env.store.write(mark_items)
 
     async def _update_unchanged_sources(self, import_plan: _ImportPlan) -> None:
-        """Note the present place and digest of unchanged files."""
+        """Store the current paths and digests of unchanged files."""
         moved = [
             (plan.moved_from, plan.file.path)
             for plan in import_plan.unchanged.values()
@@ -606,13 +613,13 @@ def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
 
 
 def _relocated_sources(scan: ImportScan) -> list[tuple[Source, Path]]:
-    """List the items that have followed their texts, each with its new path."""
+    """List the sources of the texts that have moved to another file, each with its new path."""
     moved = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
     return [(file.source, file.file.path) for file in moved if file.source is not None]
 
 
 def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
-    """Write each path of a request in its one spelling."""
+    """Make the paths of a request canonical, and replace an export's entries by their folder."""
     paths = dict.fromkeys(
         map(str, collapse_export_paths([canonical_path(Path(path)) for path in request.paths]))
     )
@@ -640,7 +647,7 @@ def _scan_notices(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote
 
 
 def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
-    """Warn of what a document hides, before it is shared."""
+    """List warnings about the hidden parts of a document, before it is shared."""
     try:
         warnings = publisher.with_media_details(scan.parsed_content(number)).warnings
     except DomainError as error:
@@ -650,7 +657,7 @@ def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -
 
 
 def _count_with_location(scan: ImportScan, plans: dict[int, FilePlan]) -> int:
-    """Count the pictures and films for others that may say where they were taken."""
+    """Count the shared pictures and videos that may reveal where they were taken."""
     return sum(scan.files[number].has_location and plan.audience != PRIVATE for number, plan in plans.items())
 
 

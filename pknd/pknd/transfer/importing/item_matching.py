@@ -1,4 +1,4 @@
-"""Unknown files of an import that continue a circle's items, such as those of a colleague who has left."""
+"""Matching of an import's unknown files to a circle's items, such as those of a colleague who has left."""
 
 from __future__ import annotations
 
@@ -39,16 +39,19 @@ from pknd.transfer.importing.scan import ImportScan
 
 _YOU = "you"
 _MAX_BOILERPLATE_PAGES = 10
-"""Two projects may have so many equal pages, such as a licence and a code of conduct."""
+"""Two unrelated projects may have this many equal pages, such as a licence and a code of conduct."""
 
 
 @dataclass(slots=True)
 class ItemMatches:
-    """Matched files by their numbers, each with the name of its item's owner."""
+    """Result of matching unknown files to existing items.
+
+    `matched` maps file numbers to notes that name the owners of their items.
+    """
 
     matched: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
-    """Files that become new items, because the user has not said yes."""
+    """Matching files that become new items, because the user has not confirmed the match."""
     blocked: dict[int, Notice] = field(default_factory=dict)
     """Files that could bring back erased words or a moved page, with the reason."""
 
@@ -63,7 +66,10 @@ def match_existing_items(
     confirmed: bool,
     again: bool,
 ) -> ItemMatches:
-    """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
+    """Match unknown files to existing items, and set their sources in `scan`. Blocking.
+
+    The caller must plan the matched files again.
+    """
     result, claimed_items = ItemMatches(), set(scan.items.values())
     matches: list[tuple[int, Cid]] = []
     for circle, files in _group_unknown_files(scan, plans, folder_plan).items():
@@ -103,7 +109,7 @@ def match_existing_items(
         # Two of the user's folders may each have a README.md.
         needs_confirmation = is_by_other_member or (not is_copy and find_source_path(db, item) is not None)
         if is_upload:
-            # It has no path by which it could be known, and an equal file changes nothing.
+            # An upload has no path to recognise it by, and an equal file changes nothing.
             needs_confirmation = (is_by_other_member or not is_copy) and source.digest != scanned.file.digest
         # As a new item, the file would get past the check for erased words.
         needs_confirmation = needs_confirmation and (
@@ -124,7 +130,7 @@ def match_existing_items(
 def _find_renamed(
     scan: ImportScan, files: Mapping[int, tuple[str, str]], erased: Mapping[str, set[bytes]]
 ) -> Iterator[int]:
-    """Select the files whose titles are among the `erased` of their folders."""
+    """Yield the numbers of the files whose titles are among the `erased` names of their folders."""
     for number, (folder, _) in files.items():
         if folder in erased and not scan.files[number].is_attachment:
             # The writer reads a bad file again, and reports it.
@@ -139,7 +145,10 @@ def _is_newer_copy(
     plans: Mapping[int, FilePlan],
     matches: Sequence[tuple[int, Cid]],
 ) -> bool:
-    """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
+    """Tell whether the files are a newer copy of a wiki that was imported from another folder.
+
+    Most pages must match an item by name, and at least half of the matches must be unchanged.
+    """
     pages = {
         number for number, plan in plans.items() if plan.as_page and not scan.files[number].is_attachment
     }
@@ -165,7 +174,7 @@ def _is_upload(scan: ImportScan) -> bool:
 
 
 def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
-    """Tell the same of an upload, by the versions' contents."""
+    """Tell whether an upload is a newer copy of an imported wiki, judging by the versions' contents."""
     texts = {number for number in plans if not scan.files[number].is_attachment} or set(plans)
     equalities = [
         source.digest == scan.files[number].file.digest
@@ -181,7 +190,7 @@ def _title_of(db: sqlite3.Connection, item: Cid) -> str | None:
 
 
 def keep_current_folders(folder_plan: FolderPlan, continued: Mapping[int, FileNote]) -> None:
-    """Keep continued items where people have put them."""
+    """Take matched files out of the folder plan, so that their items stay where people have put them."""
     for number in continued:
         folder_plan.paths.pop(number, None)
     paths = {note.path for note in continued.values()}
@@ -191,6 +200,7 @@ def keep_current_folders(folder_plan: FolderPlan, continued: Mapping[int, FileNo
 def _group_unknown_files(
     scan: ImportScan, plans: Mapping[int, FilePlan], folder_plan: FolderPlan
 ) -> dict[str, dict[int, tuple[str, str]]]:
+    """Group the files that have no item by audience, as {file number: (folder, name)}."""
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = _is_upload(scan)
     for number, plan in plans.items():

@@ -1,4 +1,4 @@
-"""Files that were kept back before, and gain readers only by a yes (docs/importing.md)."""
+"""Check for files that were kept back before, and are shared only with consent (docs/importing.md)."""
 
 from __future__ import annotations
 
@@ -45,19 +45,22 @@ _ITEM_REASONS = (Reason.NARROWER, Reason.TWIN)
 
 @dataclass(slots=True)
 class _MatchingRows:
-    """What the memory has of a file: `rows` of files, and those of the `folders` above it."""
+    """The kept-back rows that match one file: `rows` of files, and the rows of the `folders` above it."""
 
     rows: list[KeptBackFile] = field(default_factory=list)
     folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
 
 
 class KeptBackCheck:
-    """Check of one import's files against the memory. Its methods block, and are called in their order."""
+    """Check of one import's files against the table of kept-back files.
+
+    Its public methods block, and must be called in the order in which they are defined.
+    """
 
     def __init__(self, scan: ImportScan, request: ImportRequest, selection: SelectedFiles | None) -> None:
         self.kept_back: list[FileNote] = []
         self.shared_by_script: list[FileNote] = []
-        """Files that a script shares without a yes."""
+        """Notes on the kept-back files that a script shares without the user's consent."""
         self._scan = scan
         self._request = request
         self._selection = selection
@@ -74,7 +77,7 @@ class KeptBackCheck:
         )
 
     def look_up_files(self, db: sqlite3.Connection) -> None:
-        """Find the files in the memory. This follows their reading at once, since they may change."""
+        """Find each file's kept-back rows. Call it right after the files are read, since they may change."""
         has_rows = has_kept_back_files(db)
         has_items = has_sources(db)
         for number, scanned in self._files_on_disk() if has_rows or has_items else ():
@@ -91,11 +94,11 @@ class KeptBackCheck:
                 self._matches[number] = match
 
     def check_notes(self, db: sqlite3.Connection) -> None:
-        """Decide on the notes, which count as private ones for their pictures if they wait."""
+        """Decide which notes to keep back. For its pictures, a kept-back note counts as a private one."""
         self._check_files(db, attachments=False)
 
     def check_attachments(self, db: sqlite3.Connection) -> None:
-        """Decide on the other files, whose readers are known once the links are."""
+        """Decide which attachments to keep back. Their audiences are known only once links are resolved."""
         self._check_files(db, attachments=True)
         for number, scanned in self._scan.files.items():
             if not scanned.is_kept_back:
@@ -106,7 +109,7 @@ class KeptBackCheck:
         return bool(self._new_rows or self._released_files or self._released_folders)
 
     def save(self, db: sqlite3.Connection, now: int) -> None:
-        """Write the decisions into the memory."""
+        """Write the decisions into the table of kept-back files."""
         for hashes, audience, contents in self._released_files:
             release_kept_back(db, hashes.path_hash, audience, hashes.identity, contents)
         blocked_folders = {folder for path in self._waiting_paths for folder in path.parents}
@@ -123,7 +126,7 @@ class KeptBackCheck:
         )
 
     def _narrower_item_rows(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
-        """Describe the items for fewer readers whose text or path a file has taken."""
+        """Yield a row for each item that has this file's text or had its path, and may have fewer readers."""
         content = scanned.file.content
         if scanned.source is not None and scanned.source.file.content == content:
             return
@@ -198,7 +201,10 @@ class KeptBackCheck:
         return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
     def _allow_for_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
-        """Let a script share what it always did, except for a private item's text."""
+        """Tell whether a script may share a kept-back file, and if so add a warning.
+
+        A script may share all that it always could, except the text of a private item.
+        """
         is_script = (
             self._selection is None and self._request.share_kept is None and not self._request.as_followed
         )
@@ -220,7 +226,7 @@ class KeptBackCheck:
             self._new_rows.append(row)
 
     def _remember_if_narrower(self, number: int, scanned: ScannedFile) -> None:
-        """Remember a file that has fewer readers than its neighbours."""
+        """Remember a file if it has fewer readers than the other files of the import get by default."""
         scan = self._scan
         path = scanned.file.path
         audience = scanned.rules.decide(scanned.old_audience)[0]
@@ -246,7 +252,7 @@ def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
 def find_kept_back_rows(
     db: sqlite3.Connection, hashes: FileHashes, body_digest: bytes = b"", *, is_new: bool
 ) -> list[KeptBackFile]:
-    """Find the rows of a file. `body_digest` is the digest of its text without front matter."""
+    """Find the kept-back rows that match a file. `body_digest` is of its text without front matter."""
     rows = []
     for row in find_kept_back(
         db, hashes.path_hash, hashes.identity, hashes.content, body_digest if hashes.content else b""
@@ -267,7 +273,10 @@ def find_kept_back_rows(
 
 
 def build_lasting_row(hashes: FileHashes, causes: Iterable[KeptBackFile]) -> KeptBackFile | None:
-    """Make the row that keeps a waiting file back after it is edited or renamed."""
+    """Build the row that keeps a file back even after it is edited or renamed.
+
+    Return None if only templates are the cause.
+    """
     lasting = [row for row in causes if row.reason != Reason.TEMPLATE]
     if not lasting:
         return None

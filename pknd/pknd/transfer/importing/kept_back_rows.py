@@ -1,4 +1,4 @@
-"""Rows for the memory of kept-back files, made of what a walk has left out. All functions block."""
+"""Rows for the table of kept-back files, built from what a walk has left out. All functions block."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ from pknd.storage.store.store import Store
 from pknd.transfer.importing.file_hashes import hash_file, hash_state
 
 MAX_FOLDER_ENTRIES = 5000
-"""Entries of ignored folders that are remembered singly. The folders beyond are remembered as a whole."""
+"""Limit on the entries of ignored folders to remember one by one. Further folders are remembered whole."""
 MAX_SINGLE_FILES = 100_000
-"""Ignored files among the others. Beyond it, the folders that they lie in are remembered."""
+"""Limit on the single ignored files to remember. Beyond it, the folders that they lie in are remembered."""
 MAX_SINGLE_FILES_READ = 5000
-"""So many of these are known by their content too, notes first."""
+"""This many of the single files are also remembered by their content, notes first."""
 
 
 class RememberedPath(NamedTuple):
@@ -49,7 +49,7 @@ class RememberedPath(NamedTuple):
 
 @dataclass(slots=True)
 class _Listing:
-    """An ignored folder, and all within it."""
+    """An ignored folder, and all files and folders within it."""
 
     root: RememberedPath
     entries: list[RememberedPath] = field(default_factory=list)
@@ -91,7 +91,7 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
 
 
 def build_kept_back_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
-    """Make the rows of the entries that the memory lacks, or has in another state."""
+    """Build kept-back rows for the entries that the table lacks, or that have changed since."""
     if not entries:
         return []
     entries = [*entries, *store.read_blocking(lambda db: list(_published_in_trees(db, entries)))]
@@ -129,7 +129,7 @@ def _published_in_trees(
 
 
 def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
-    """Leave out a content that others have, as that of a shared note's backup."""
+    """Clear a row's content hash if other people have that content, as with a shared note's backup."""
     duplicates = sources_with_content(db, row.content) if row.content else ()
     is_shared = any(audience_of_source(db, duplicate) not in (None, PRIVATE) for duplicate in duplicates)
     return row._replace(content=b"") if is_shared else row

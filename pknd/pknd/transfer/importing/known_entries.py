@@ -27,18 +27,21 @@ from pknd.transfer.importing.converted_exports import ConvertedExport
 from pknd.transfer.importing.vault_folders import nested_tag
 
 _MAX_COMPARED_TITLES = 50
-"""A program may have made thousands of notes in one second. Then only those of one title are compared."""
+"""A program may create thousands of notes in one second. Above this limit, only equal titles are compared."""
 
 
 class KnownBookmarks:
-    """Index of the own bookmarks. The first question reads them all."""
+    """Index of the user's own bookmarks by URL. The first lookup loads them all."""
 
     def __init__(self, me: AuthorId) -> None:
         self._me = me
         self._by_address: dict[str, Record] | None = None
 
     def claim_match(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
-        """Find the item of an address, once. It counts as unchanged if the export adds nothing to it."""
+        """Return the source of the existing bookmark with this URL. Each bookmark matches only once.
+
+        The bookmark counts as unchanged if the export adds nothing to it.
+        """
         if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
             return None
         if self._by_address is None:
@@ -76,7 +79,7 @@ class _EarlierNote:
 
 
 def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
-    """Give notes the keys of the items that they continue, and all others a key that no item has."""
+    """Give each note of an export the key of the item that it matches, or else a key that no item has."""
     for export_root in {export.stable_root for export in exports if not export.format.has_ids}:
         earlier, used_keys = _load_earlier_notes(db, export_root)
         notes = [
@@ -108,7 +111,7 @@ def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport])
 def _load_earlier_notes(
     db: sqlite3.Connection, export_root: Path
 ) -> tuple[dict[int | None, dict[str, list[_EarlierNote]]], set[str]]:
-    """Read the earlier notes of a program by second and title, and their keys."""
+    """Load a program's earlier imported notes, grouped by creation second and title, and their keys."""
     notes_by_second: dict[int | None, dict[str, list[_EarlierNote]]] = defaultdict(dict)
     keys = set()
     for source in sources_below(db, export_root):
@@ -135,7 +138,7 @@ def _find_candidates(by_title: dict[str, list[_EarlierNote]], note: NoteSummary)
 
 
 def _similarity(note: NoteSummary, earlier_note: _EarlierNote) -> tuple[bool, bool, float] | None:
-    """Rank an earlier note; None if it is another note."""
+    """Return a sort key for how well an earlier note matches, or None if it is a different note."""
     notebook = nested_tag(note.path.split("/")[:-1])
     words, earlier_words = _word_set(note.beginning), _word_set(earlier_note.excerpt)
     common_count = len(words & earlier_words)

@@ -1,7 +1,7 @@
-"""Old items of files whose audience has changed.
+"""The old items that remain when a file's audience changes.
 
-One that no reader loses ends in a redirect notice. One with too wide an audience is reported by each import,
-until it is retracted.
+If no reader loses access, the old item ends with a redirect notice. If its audience is too wide, each import
+reports it until it is retracted.
 """
 
 from __future__ import annotations
@@ -42,7 +42,10 @@ _NOBODY = "nobody"
 def find_replaced_versions(
     db: sqlite3.Connection, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> dict[int, StoredRecord]:
-    """Find the earlier items that can end: nobody loses them, and they have no edit that their file lacks."""
+    """Find the current versions of the old items that can end with a redirect, by file number.
+
+    No reader may lose access to such an item, and it must have no edit that its file lacks.
+    """
     versions = {}
     for number, plan in plans.items():
         if plan.left is None or plan.source is None or loses_readers(plan.left, plan.audience, people):
@@ -62,7 +65,7 @@ def find_replaced_versions(
 async def publish_redirects(
     store: Store, publisher: Publisher, replaced: list[tuple[FilePlan, StoredRecord]]
 ) -> AsyncGenerator[Progress, None]:
-    """End the earlier items of files whose new items are stored."""
+    """End old items with redirect notices to the new items of their files, which must be stored already."""
 
     async def write_batch(offset: int) -> None:
         await publisher.publish(
@@ -86,7 +89,7 @@ def _draft_redirects(
 
 
 def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
-    """Name the audiences as the user can type them, and compare them."""
+    """Complete an old item for the summary: label both audiences as the user types them, and compare them."""
     new_audience = PRIVATE if left_item.now == _NOBODY else left_item.now
     return replace(
         left_item,
@@ -101,7 +104,7 @@ def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool =
 def with_overshared_items(
     db: sqlite3.Connection, summary: ImportSummary, roots: Iterable[str], people: PeopleView
 ) -> ImportSummary:
-    """Add the items of earlier imports that too many people still have to a summary."""
+    """Add to a summary the items of earlier imports that still have too wide an audience."""
     left_items = {left_item.id: left_item for left_item in summary.left}
     for root in roots:
         for left_item in _earlier_left_items(db, canonical_path(Path(root)), people):
@@ -115,8 +118,9 @@ def with_overshared_items(
 async def report_overshared_items(
     store: Store, summary: ImportSummary, roots: Iterable[str], people: PeopleView
 ) -> ImportSummary:
-    """Complete an import's summary as `with_overshared_items` does, and once by files that are left out
-    now.
+    """Complete a summary as `with_overshared_items` does, and add the shared items of newly ignored files.
+
+    Each of the latter is reported only once.
     """
     paths = [Path(file.path) for file in summary.ignored if file.corrected]
     unreported = await store.read(
@@ -129,6 +133,7 @@ async def report_overshared_items(
 
 
 def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
+    """Record that the user was told of these still shared items of ignored files."""
     for left_item in items:
         IGNORED_ITEM.of(left_item.id).put(db, b"")
 
@@ -161,7 +166,7 @@ def _is_overshared(
 def find_still_shared(
     db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_unreported: bool = False
 ) -> list[LeftItem]:
-    """List the items that were shared from some files and folders before imports left these out."""
+    """List the items that are still shared from files and folders that imports now leave out."""
     left_items = []
     for path in paths:
         file_source = source_at(db, path)
@@ -181,6 +186,6 @@ def find_still_shared(
 
 
 def _item_audience(db: sqlite3.Connection, item: Cid) -> str | None:
-    """Return the audience of an item; None if it is not held."""
+    """Return the audience of an item, or None if the item is not stored."""
     version = current_version(db, item)
     return None if version is None else version.record.audience or PUBLIC

@@ -21,11 +21,11 @@ from pknd.storage.store.sources.source_files import Source, paths_of, source_pat
 def find_missing_files(
     env: Environment, roots: Iterable[Path], present: Iterable[Path], renamed: AbstractSet[Path]
 ) -> tuple[list[GoneFile], list[FileNote]]:
-    """Find items of missing files below `roots`, and word a notice for folders; blocking.
+    """Return the items whose files below `roots` are missing, and notices about empty roots. Blocking.
 
-    `present` are the files that are there, `renamed` those that were recognised under another name. Nothing
-    is
-    said of a root that is no folder now. Where one has no files at all, they may be on a volume that is away.
+    `present` has the files that exist, and `renamed` the old paths of those that were recognised under
+    another name. A root that is no longer a folder is skipped. A root without any files only gets a notice,
+    since its volume may be unmounted.
     """
     missing_sources: list[Source] = []
     notes: list[FileNote] = []
@@ -73,9 +73,7 @@ def _is_missing(path: Path) -> bool:
 
 
 def _items_without_files(db: sqlite3.Connection, missing_sources: Sequence[Source]) -> list[GoneFile]:
-    """Select the items of `missing_sources` that have no other file and are not trashed, each once, by the
-    last file.
-    """
+    """List the sources' items that have no file left and are not trashed, each once, by its latest file."""
     paths_by_item = paths_of(db, {source.item for source in missing_sources})
     latest: dict[bytes, tuple[int, Source]] = {}
     for source in missing_sources:

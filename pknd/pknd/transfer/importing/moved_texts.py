@@ -1,4 +1,7 @@
-"""Texts that have changed places, as when files are swapped, archived or renumbered. Items follow them."""
+"""Detection of texts that moved between files, as when files are swapped, archived or renumbered.
+
+An item follows its text to the new file.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +22,11 @@ from pknd.transfer.importing.file_hashes import read_file_head
 _MIN_KEPT_FRACTION = 0.5
 """A file that keeps this share of its phrases was edited. Another file with its old text is a backup."""
 _MAX_DUPLICATES = 20
-"""A content that more items have is a form, and tells nothing."""
+"""A content that more items share is a blank form, and identifies none of them."""
 
 
 def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path, bytes]) -> dict[Path, Path]:
-    """Find the earlier paths of texts whose old or new path is taken; blocking.
+    """Map new to earlier paths of moved texts, where another file has the old path or had the new. Blocking.
 
     `contents` has the digests of the new and changed files. Plain renamings are left to `source_of`.
     """
@@ -61,7 +64,10 @@ def _find_duplicates(db: sqlite3.Connection, content: bytes) -> list[Source]:
 
 
 def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
-    """Tell a renamed file from a copy: it is older than the file at its old path, and than its version."""
+    """Tell whether a file was renamed rather than copied.
+
+    A renamed file is older than the file now at its old path, and older than its published version.
+    """
     try:
         birth, successor_birth = (system.birth_time(name, os.lstat(name)) for name in (path, source.path))
     except OSError:

@@ -1,4 +1,4 @@
-"""Sources that an earlier program noted, brought up to date before the first import of this one."""
+"""Migration of the sources that earlier releases stored. It runs before this release's first import."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ _SOURCES_PER_BATCH = 200
 
 
 async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
-    """Give sources the one spelling of their folder, and note by which content their files are known.
+    """Make the folders in stored source paths canonical, and fill in missing content digests.
 
-    Pictures and films that others got with the place count as changed, unless the user wants that.
+    Pictures and videos that were shared with their location count as changed, unless `keep_metadata` is set.
     """
     store = env.store
     if await store.read(CONVERTS_SINCE.get) is None:
@@ -69,7 +69,7 @@ def _canonicalise_paths(db: sqlite3.Connection) -> None:
 def _describe_next_batch(
     db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool
 ) -> list[SourceFile]:
-    """Describe the files of some sources, each with the digest of the content that was published."""
+    """Describe the next files that lack a content digest, each with that of its published content."""
     return [
         _describe_source(db, files, source, keep_metadata=keep_metadata)
         for source in sources_without_content_hash(db, limit=_SOURCES_PER_BATCH)

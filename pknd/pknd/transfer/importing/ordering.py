@@ -1,8 +1,8 @@
 """The ranks and folder titles that an import takes from a wiki's navigation, such as `SUMMARY.md`.
 
-This machine notes the contents that it last applied. It reads the old and the new ones against the present
-tree, and writes only their difference. A colleague's import of a `SUMMARY.md` counts as applied too.
-So the order and titles that people have set since then stay.
+This machine records the table of contents that it last applied. It compares the old and the new table with
+the current tree, and writes only their difference. A colleague's import of a `SUMMARY.md` counts as applied
+too. So the order and titles that people have set since then stay.
 """
 
 from __future__ import annotations
@@ -65,10 +65,10 @@ from pknd.transfer.importing.scan import ImportScan
 _SUMMARY_FILE = "SUMMARY.md"
 _NAVIGATION_LABEL = "the navigation"
 _MAX_UNFILED_PAGES = 15
-"""So few pages are taken in at a glance, and folders would only hide them."""
+"""Up to this many pages can be seen at a glance, and folders would only hide them."""
 
 _OutlinePlan = tuple[FolderChanges, bytes, tuple[Setting[bytes], ...]]
-"""Settings to write, and the note of the applied contents with its keys."""
+"""The ranks and titles to write, the encoded outline to record as applied, and the settings that store it."""
 
 
 async def apply_navigations(
@@ -81,7 +81,7 @@ async def apply_navigations(
     makes_folders: bool,
     batch_id: bytes | None,
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Apply the navigations that an import has met below `roots`, after an import that began at `started_at`.
+    """Order and title the tree by the navigations below `roots`, after an import that began at `started_at`.
 
     With `makes_folders`, the sections of a wiki without folders become folders.
     """
@@ -100,7 +100,7 @@ async def apply_navigations(
         if not new or (packed := _encode_outline(new)) == last_applied:
             return None
         if (colleagues_version := _colleagues_version(db, version, people.me, started_at)) is not None:
-            # Their import has applied it, except to the items that this one has made.
+            # The colleague's import has applied it, except to the items that this import has created.
             their_chapters = _read_outline(db, store.files, file, colleagues_version)
             last_applied = _encode_outline(
                 [
@@ -161,6 +161,7 @@ async def apply_navigations(
 async def apply_filing(
     store: Store, publisher: Publisher, filing: FolderChanges, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
+    """Write the folder settings and item placements of `filing`. Yield progress, and notes on failures."""
     for problem in await save_folder_settings(store, publisher, filing.folders):
         yield FileNote(_NAVIGATION_LABEL, problem)
     placements = {item: replace(placement, batch=batch_id) for item, placement in filing.items.items()}
@@ -173,6 +174,8 @@ async def apply_filing(
 
 
 class _OutlinePlanner:
+    """Planner of the ranks and folder titles that follow from a table of contents."""
+
     def __init__(
         self, db: sqlite3.Connection, people: PeopleView, now: int, *, hides_labels: bool = False
     ) -> None:
@@ -185,7 +188,10 @@ class _OutlinePlanner:
     def plan(
         self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
     ) -> FolderChanges:
-        """Plan the settings from contents for `audience`. Without `old` ones, only fill in gaps."""
+        """Plan ranks and titles from the `new` table of contents, whose readers are `audience`.
+
+        Without an `old` table, only fill in gaps.
+        """
         # A page whose file has moved has lost its rank, and counts as new.
         links = {(_hash(chapter.href), chapter.item) for chapter in new}
         old_chapters = [
@@ -196,7 +202,7 @@ class _OutlinePlanner:
             old_orders = order_by_folder(old_chapters, locations)
             for parent, order in order_by_folder(new, locations).items():
                 self._plan_ranks(tree, parent, None if old is None else old_orders.get(parent, []), order)
-            # The labels are words of the contents, and get no more readers than those have.
+            # The labels are text from the table of contents, so they must get no more readers than it has.
             if tree != OWN_TREE and audience not in (None, tree):
                 continue
             old_title_hashes = folder_titles(old_chapters, locations)
@@ -288,7 +294,7 @@ def _without_private_labels(
 
 
 def _collect_navigations(scan: ImportScan) -> list[tuple[Path, list[MenuEntry]]]:
-    """List the navigations of sites and exports, each after the path by which it is known; blocking."""
+    """List (stable path, menu entries) for the navigation of each site and export. Blocking."""
     navigations = list(scan.sites.navigations())
     for export in scan.converted.exports:
         folder = export.output.folder
@@ -319,7 +325,7 @@ def _to_outline_entry(db: sqlite3.Connection, scan: ImportScan, entry: MenuEntry
 
 
 def _find_summary_files(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, StoredRecord]]:
-    """Find the tables of contents below some paths, each in the version that its file has."""
+    """Find each `SUMMARY.md` at or below `roots`, with the version that was published from the file."""
     rows = db.execute(
         f"SELECT DISTINCT source.path, source.record FROM {NAMED_RECORDS}"  # noqa: S608
         " CROSS JOIN source ON source.item = record.item WHERE item_name.name = ? AND head ORDER BY 1",
@@ -354,7 +360,7 @@ def _colleagues_version(
 def _read_outline(
     db: sqlite3.Connection, files: BlockFiles, file: Path, version: StoredRecord
 ) -> list[OutlineEntry]:
-    """Read the contents. Only the items of this machine's files count, whatever else they link to."""
+    """Read a table of contents. Only links to items of this machine's files get an `item`."""
     if (parsed := merge_version_texts(db, files, [version])) is None:
         return []
     targets = {unquote(href): item for href, item in targets_in(db, version.record, parsed.text).items()}
@@ -369,7 +375,7 @@ def _read_outline(
 
 
 def _hash(text: str) -> str:
-    """Hash a label or a link for the note of what was applied, since a retraction leaves no words behind."""
+    """Hash a label or link for the record of the applied outline, since no text may outlive a retraction."""
     return text and blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()
 
 

@@ -38,14 +38,14 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 
 _MAX_FILES_PER_FOLDER = 20_000
-"""Of one folder that is left out; a cache may have millions."""
+"""Limit on the files to scan in one ignored folder. A cache may have millions."""
 _READ_BYTES = 1024 * 1024
 _PROGRAM_FOLDERS = frozenset({*NEVER_IMPORTED_NAMES, "node_modules", "site-packages"})
 _SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
     r"|(?-i:\.Trash.*)|\.(?:\w+-V100|fseventsd|TemporaryItems)"
 )
-"""Folders that the system keeps closed. Files would wait for them for ever."""
+"""Folders that the operating system keeps unreadable. Attachments would wait for them for ever."""
 
 
 def find_published_embeds(
@@ -56,7 +56,7 @@ def find_published_embeds(
     is_wanted: Callable[[int, Source], bool],
     errors: list[OSError],
 ) -> Iterator[tuple[int, str]]:
-    """Yield the numbers of wanted files that published notes show, with the note's audience. Blocking."""
+    """Yield (file number, note's audience) for the wanted files that published notes link to. Blocking."""
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue
@@ -96,7 +96,7 @@ def _read_as_published(
 def links_in_left_out_notes(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
-    """Yield each link of ignored and failed notes, after the path of its note; blocking."""
+    """Yield (note's path, link) for each link in the ignored and the failed notes. Blocking."""
     ignored = (
         islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.skip_reason
     )

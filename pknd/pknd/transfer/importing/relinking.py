@@ -1,4 +1,4 @@
-"""Targets of the links in an import, and new versions of unchanged files whose targets came later."""
+"""Link targets of imported files, and new versions of unchanged files whose targets were imported later."""
 
 from __future__ import annotations
 
@@ -31,16 +31,19 @@ from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 _MAX_LISTED_LINKS = 5
 _NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
-"""Addresses for other programs, and citations such as [[1]]."""
+"""Matches URLs with a scheme, and citations such as [[1]]."""
 _BATCH_FILES = 100
 _BATCH_BYTES = 32 * 1024 * 1024
-"""As an import's."""
+"""Limit on the total size of the files that are in memory at once."""
 
 
 @value_class
 class RelinkProgress:
-    """How many of the late ones were seen to until now; in this step, how many unchanged files got a new
-    version, and whose links could not be written."""
+    """Progress after one batch of relinking.
+
+    `checked` counts all files checked so far. `relinked` counts the files of this batch that got a new
+    version, and `failed` lists those whose links could not be written.
+    """
 
     checked: int
     relinked: int
@@ -50,7 +53,7 @@ class RelinkProgress:
 def link_targets(
     scan: ImportScan, number: int, handle_for: Callable[[int], bytes] = lambda _: NOWHERE
 ) -> Targets:
-    """Name the target of each link of a file. `handle_for` names a file that is no item yet."""
+    """Map each link of a file to its target's id. `handle_for` names a file that is not an item yet."""
 
     def target_id(target: int | Cid | None) -> bytes:
         if not isinstance(target, int):
@@ -72,7 +75,7 @@ def may_lack_links(
 def dead_link_notes(
     db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, FilePlan]
 ) -> Iterator[FileNote]:
-    """Tell of the links in notes that mean no item, or one from elsewhere that has fewer readers."""
+    """Yield notes on the links that lead to no item, or to an item from elsewhere that has fewer readers."""
     for number, plan in plans.items():
         scanned = scan.files[number]
         dead = [href for href, target in scanned.targets if target is None and not _NON_FILE_LINK.match(href)]
@@ -93,8 +96,10 @@ def dead_link_notes(
 async def relink(
     env: Environment, publisher: Publisher, scan: ImportScan, numbers: Sequence[int]
 ) -> AsyncGenerator[RelinkProgress, None]:
-    """Write the missing links as new versions. One that cannot be written keeps no other from it, and the
-    files themselves are items already."""
+    """Write new versions that add the missing links of unchanged files.
+
+    A failure does not stop the other files. The files themselves are items already.
+    """
     checked = 0
     for batch in split_into_batches(scan, numbers):
         drafts = await asyncio.to_thread(_draft_link_updates, env, publisher.people, scan, batch)
@@ -108,7 +113,7 @@ async def relink(
 
 
 def split_into_batches(scan: ImportScan, numbers: Sequence[int]) -> Iterator[Sequence[int]]:
-    """As many at once as fit into memory: their files are read whole."""
+    """Split file numbers into batches that fit into memory, since each file is read completely."""
     batch: list[int] = []
     size = 0
     for number in numbers:
@@ -125,7 +130,7 @@ def split_into_batches(scan: ImportScan, numbers: Sequence[int]) -> Iterator[Seq
 async def _publish_drafts(
     publisher: Publisher, drafts: Sequence[tuple[int, UnsignedVersion]]
 ) -> list[tuple[int, DomainError]]:
-    """All at once, or if that is not to be, one by one: those that cannot be."""
+    """Publish drafts all at once, or one by one if that fails. Return (file number, error) for failures."""
     if not drafts:
         return []
     try:
@@ -178,7 +183,7 @@ def _replan_file(
 
 
 def _unchanged_content(scan: ImportScan, number: int) -> ParsedContent | None:
-    """A file's content, if it is what it was when it was signed."""
+    """Return a file's content, or None if it is unreadable or has changed since the scan."""
     try:
         return scan.parsed_content(number)
     except (DomainError, OSError):

@@ -1,4 +1,4 @@
-"""Files of a team's export that are imported into that team again. They continue its pages."""
+"""Files of a team's export that are imported into that team again, as new versions of its pages."""
 
 from __future__ import annotations
 
@@ -35,17 +35,20 @@ _NOT_EDITABLE = "you may not edit its page"
 
 @value_class
 class TeamPageMatch:
-    """The item that a file continues, and the reason if the file is left out."""
+    """The team's page that a reimported file belongs to, and the reason if the file is skipped."""
 
     source: Source | None = None
     skip_reason: str = ""
     preconditions: tuple[Precondition, ...] = ()
-    """While these hold, the file has no words that were erased since its export."""
+    """While these preconditions hold, the file has no text that was erased since its export."""
 
 
 @value_class
 class ReimportedFile:
-    """With `again` the user has checked the file, and wants it in spite of an obstacle."""
+    """A file of a team's export that is imported into the same team.
+
+    With `again`, the user has checked the file, and wants it in spite of a reason to skip it.
+    """
 
     path: Path
     team: str
@@ -62,7 +65,7 @@ class ReimportedFile:
         stored_source: Source | None,
         people: PeopleView,
     ) -> TeamPageMatch | None:
-        """Find the version that the file is an edit of. None: it is, or becomes, an item of its own."""
+        """Find the version that the file is an edit of. Return None if it is, or becomes, a separate item."""
         item = item_id_in_link(f"pkn:{self.item}")
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
@@ -123,7 +126,10 @@ class ReimportedFile:
 
 
 def _builds_on(exported: str, imported: str, text: str) -> bool:
-    """Tell a further edit of an imported file from another copy of the export, as by a second reviewer."""
+    """Tell whether `text` is a further edit of the `imported` text.
+
+    Otherwise it is an edit of another copy of the export, such as a second reviewer's.
+    """
     changed = set(exported.splitlines()) - set(imported.splitlines())
     merged = merge_cleanly(exported, imported, text)
     return changed.isdisjoint(text.splitlines()) if merged is None else merged.split() == text.split()

@@ -27,14 +27,17 @@ from pknd.storage.store.sources.source_files import Source, sources_below
 from pknd.transfer.importing.converted_exports import ConvertedExport
 
 _LEGACY_ARCHIVE = ""
-"""The archive of keys that name none. Its other entries are unknown."""
+"""The archive name for keys from earlier releases, which name none. Its other entries are unknown."""
 _HASH_CHARS = 8
 _BEGINNING_CHARS = 2000
 _PAGE_SUFFIXES = (*NOTE_SUFFIXES, ".mediawiki")
 
 
 def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
-    """Put the archive into the keys of its entries: "family-archive-entry"."""
+    """Prefix each entry's key with its archive, as "family-archive-entry".
+
+    An export that is a newer copy of an earlier archive gets the name of that archive.
+    """
     assigned_keys: set[str] = set()
     for export in exports:
         if export.output.key_namespace is None:
@@ -77,6 +80,8 @@ def _join_key(archive: str, key: str) -> str:
 
 
 class _ArchiveMatcher:
+    """Comparison of one export's notes with those of earlier imported archives."""
+
     def __init__(self, db: sqlite3.Connection, export: ConvertedExport) -> None:
         self._db, self._export = db, export
         self._notes = {
@@ -85,9 +90,9 @@ class _ArchiveMatcher:
         self._note_facts = cache(self._read_note_facts)
 
     def similarity(self, earlier: Mapping[str, Source], *, is_same_folder: bool) -> float:
-        """Count the notes that speak for one archive; 0 if more speak against it.
+        """Score the notes that suggest this export is a copy of an earlier archive; 0 if more speak against.
 
-        `is_same_folder`: the earlier archive lay in the same folder.
+        `is_same_folder` says that the earlier archive lay in the same folder as this one.
         """
         missing = {source.file.content for key, source in earlier.items() if key not in self._notes}
         is_wiki = self._export.format.is_wiki

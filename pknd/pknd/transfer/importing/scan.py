@@ -1,8 +1,8 @@
-"""First reading of all files of an import: their fields, audience and links.
+"""First pass of an import: reading the fields, audience and links of all files.
 
-Links mean something only once the names of all files are known, and a picture is for those who may read the
-notes that show it. So everything is read before anything is written. Texts are kept for the writing, as far
-as a bounded part of memory holds them; the others are read again.
+Links can be resolved only once the names of all files are known, and a picture is for the readers of the
+notes that embed it. So everything is read before anything is written. A bounded cache keeps texts for the
+second pass, which reads the others again.
 """
 
 from __future__ import annotations
@@ -97,12 +97,12 @@ MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 @dataclass(slots=True)
 class ScannedFile:
-    """File that was read. `source` is the item that it was published as, for the audience `old_audience`.
+    """One file of an import, after its first reading.
 
-    `links`
-    are numbers of files and ids of items, in order. `is_attachment`: a picture or an attachment, whose
-    audience is
-    that of the notes that show it. `has_location`: it may say where it was taken, also when it is cleaned."""
+    `source` has the item that it was published as, for `old_audience`. `links` are file numbers and item ids,
+    in order. An attachment (`is_attachment`), such as a picture, gets the audience of the notes that embed
+    it. `has_location` says that the file may reveal where it was taken, even after its metadata is removed.
+    """
 
     number: int
     file: SourceFile
@@ -122,24 +122,27 @@ class ScannedFile:
     needs_link: bool = False
     """It is a file of an export, and stays private unless a page shows or links it."""
     is_shared_archive: bool = False
-    """An earlier release imported it for others, without looking into it."""
+    """It is an archive that an earlier release shared without looking into it."""
     is_doubted: bool = False
-    """It may have been retracted or private, and is not shared unasked."""
+    """It may have been retracted or private before, and is shared only if the user asks for that."""
     is_retracted: bool = False
-    """It was taken back, and is not to come again unasked."""
+    """The user retracted its item, so it is imported again only on request."""
     is_withdrawn: bool = False
     """It is an upload, and its item was moved to other readers. It counts as retracted."""
     is_kept_back: bool = False
-    """It was kept back before, and waits for a yes."""
+    """It was kept back before, and waits for the user's consent."""
     is_blank: bool = False
     team_match: TeamPageMatch | None = None
 
 
 @dataclass(slots=True)
 class ImportScan:
-    """All files of an import. `items` has the item of each file number, as far as it is one. Links may also
-    mean files that were published before from below `roots`. `Chosen` explains `keeps_existing`, `renamed`
-    and `maybe_renamed`."""
+    """The state of an import's first pass: all its files by number, with their links and audiences.
+
+    `items` maps file numbers to item ids, for the files that have an item. Links may also lead to files that
+    were published before from below `roots`. `SelectedFiles` explains `keeps_audience`, `renamed` and
+    `maybe_renamed`.
+    """
 
     requested_audience: str | None
     default_audience: str
@@ -159,48 +162,48 @@ class ImportScan:
     may_widen: bool | None = None
     saved_files: SavedFiles | None = None
     retracted: FingerprintIndex[bool] | None = None
-    """Texts of retracted files; None if the user wants those files again."""
+    """Fingerprints of the texts of retracted files. None if there are none, or the user wants them again."""
     withdrawn: Container[tuple[str | None, str]] = ()
     """Names and titles of the items that an upload must not give back to their earlier readers."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     maybe_renamed: Container[Path] = ()
     moves: dict[Path, Path] = field(default_factory=dict)
-    """Earlier paths of texts whose old or new path is taken."""
+    """Earlier paths of moved texts, where another file has the old path or had the new one."""
     is_followed: bool = False
     bookmarks: KnownBookmarks | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     vault_folders: VaultFolders = field(default_factory=VaultFolders)
     content_cache: ContentCache = field(default_factory=ContentCache)
     linked: set[int | Cid] = field(default_factory=set)
-    """Both ends of all links. New items of other files are not noted in `items`."""
+    """Both ends of all links. The new items of other files are not added to `items`."""
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _claimed_paths: set[Path] = field(default_factory=set)
     _vacated: set[Path] = field(default_factory=set)
-    """Paths whose items have gone with their texts."""
+    """Paths whose texts, and so their items, have moved to other files."""
     _conflicted: set[Path] = field(default_factory=set)
     _awaiting_merge: dict[int, Path] = field(default_factory=dict)
-    """Attachments, each with a note in conflict that shows it."""
+    """Numbers of attachments, each with the path of a note that embeds it and has a merge conflict."""
     _interned_rules: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
-    """Most files have the same ones, and share one object."""
+    """Most files have equal audience rules, and share one object."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _outside_audiences: dict[int, set[str]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
-    """Errors of second readings. They last, since the plan has skipped a check of such a file."""
+    """Errors from reading a file again. They are final, since the plan has skipped a check of that file."""
     _read_errors: list[OSError] = field(default_factory=list)
-    """Failed reads that hide which files a note shows, or to whom."""
+    """Failed reads that leave it unknown which files a note embeds, or who reads that note."""
 
     def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
-        """Read some files; blocking."""
+        """Read a batch of files, and add them to the scan. Blocking."""
         self._read_files(db, files, paths, {})
 
     def detect_moved_texts(
         self, db: sqlite3.Connection, files: BlockFiles, known_moves: Mapping[Path, Path]
     ) -> None:
-        """Let items follow their texts, once all files are read.
+        """Find the texts that moved to other files, and let their items follow. Call it after all reading.
 
-        `known_moves` moves are known from a scan.
+        `known_moves` has the moves that the scan of a followed folder has found.
         """
         if not (known_moves or any(file.stored_source for file in self.files.values())):
             return
@@ -231,7 +234,7 @@ class ImportScan:
         self._read_files(db, files, to_reread, to_reread)
 
     def is_on_disk(self, file: ScannedFile) -> bool:
-        """Tell the user's own files from uploads and entries of exports."""
+        """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
         path = file.file.path
         is_entry = str(path) != self.name_index.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
         return not (is_entry or file.team_match or is_uploaded(path) or path in self.team_files.by_path)
@@ -268,8 +271,8 @@ class ImportScan:
                 self._record_read_error(path, find_read_error(error, path))
                 continue
             self.name_index.set_aliases(number, file.names)
-            # An upload is no moved file: its twin may be an item for other readers.
-            # Nor is a file of a team's export, whose twin stays with the old team.
+            # An upload is never a moved file, since an equal file may be an item for other readers. Nor is a
+            # file of a team's export, whose original stays with the old team.
             is_team_file = path in self.team_files.by_path
             may_have_moved = not (is_uploaded(stable_path) or is_team_file)
             stored_source = source_at(db, stable_path) if has_any_source else None
@@ -407,7 +410,7 @@ class ImportScan:
         return source_at(db, path) or source_at(db, old_path)
 
     def postpone(self, number: int) -> None:
-        """Leave a file for a later import."""
+        """Remove a file from this scan, and leave it for a later import."""
         scanned = self.files.pop(number)
         self._hrefs.pop(number, None)
         self.content_cache.take(number)
@@ -415,8 +418,10 @@ class ImportScan:
             self.items.pop(number, None)
 
     def add_published(self, db: sqlite3.Connection, files: BlockFiles) -> None:
-        """Add what was published before from the same folders and is not imported now: links may mean it, and
-        it may show what is."""
+        """Add the files that were published from the same folders before, and are not imported now.
+
+        Links may lead to them, and they may embed files that are imported now.
+        """
         has_attachments = any(scanned.is_attachment for scanned in self.files.values())
         if not self._hrefs and not has_attachments:
             return
@@ -443,7 +448,7 @@ class ImportScan:
                         self._add_outside_audience(scanned.number, audience)
 
     def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
-        """Count the notes that are not imported as private ones, for the files that they show; blocking."""
+        """Treat the notes that are not imported as private, to limit the files that they embed. Blocking."""
         if not any(scanned.is_attachment for scanned in self.files.values()):
             return
         for found_file in left_out:
@@ -463,8 +468,10 @@ class ImportScan:
             self._read_errors.append(cause)
 
     def _narrow_or_postpone(self) -> None:
-        """Narrow audiences as if an unread note were private and showed every file. Files that would lose
-        readers by that wait, since the note may as well be shared."""
+        """Narrow the attachments' audiences as if an unreadable note were private and embedded them all.
+
+        Files that would lose readers by that are postponed, since the note may just as well be shared.
+        """
         attachments = [
             file
             for file in self.files.values()
@@ -477,7 +484,7 @@ class ImportScan:
             unlimited = replace(file.rules, embedding_audiences=None)
             audience, path = unlimited.decide(file.old_audience)[0], self.path(file.number)
             if audience == file.rules.decide(file.old_audience)[0]:
-                # The assumed note makes it no attachment.
+                # The assumed note alone must not turn the file into an attachment.
                 file.rules = file.rules if file.number in self.linked else unlimited
             elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
                 file.rules = unlimited
@@ -492,16 +499,16 @@ class ImportScan:
                 self.postpone(file.number)
 
     def _add_outside_audience(self, number: int, audience: str) -> None:
-        """Note for whom a file is shown by a note that is not imported now."""
+        """Record the audience of a note that embeds a file, but is not imported now."""
         self._outside_audiences.setdefault(number, set()).add(audience)
 
     def _is_attachment_of(self, number: int, note: Source) -> bool:
-        """Whether a file that a note links to is a picture or an attachment of it."""
+        """Tell whether a file that a note links to is a picture or an attachment of that note."""
         scanned = self.files.get(number)
         return scanned is not None and scanned.is_attachment and not self._is_plain_note(number, [note.path])
 
     def resolve_links(self) -> None:
-        """Find out what links mean, and from that who may read pictures and attachments; blocking."""
+        """Resolve all links, and from them decide who may read pictures and attachments. Blocking."""
         for scaffolding in sorted(self.sites.unlinked_scaffolding):
             self.converted.omissions.add(SCAFFOLDING, scaffolding.name)
         for number, hrefs in self._hrefs.items():
@@ -535,8 +542,10 @@ class ImportScan:
                 del self.items[scanned.number]
 
     def _narrow_attachments(self) -> None:
-        """Narrow the audience of files to the readers of the notes that show them; an attachment may show
-        another one."""
+        """Narrow each attachment's audience to the readers of the notes that embed it.
+
+        An attachment may embed another one.
+        """
         embedders_by_file: dict[int, list[int]] = {number: [] for number in self._outside_audiences}
         for scanned in self.files.values():
             for target in scanned.links:
@@ -594,12 +603,12 @@ class ImportScan:
         return _is_plain_text(self.path(number)) and any(map(_is_plain_text, embedders))
 
     def path(self, number: int) -> Path:
-        """Return where a file is read; an entry of an export is known by another place."""
+        """Return the path at which a file is read. An entry of an export is identified by another path."""
         path, scanned = self.name_index.paths[number], self.files.get(number)
         return scanned.file.path if scanned is not None and str(scanned.file.path) == path else Path(path)
 
     def _embedding_audience(self, number: int, attachment: ScannedFile) -> str:
-        """Find the audience of a file that shows others."""
+        """Return the audience that the file `number` allows for an attachment that it embeds."""
         scanned = self.files[number]
         if scanned.is_doubted or scanned.is_kept_back:
             # The note may merely have changed, so its attachments keep their readers.
@@ -632,7 +641,7 @@ class ImportScan:
         return parsed
 
     def read_as_legacy(self, path: Path) -> ParsedContent | None:
-        """Read a site's page as release 0.4 did; None for another file, or one that has gone. Blocking."""
+        """Read a site's page as release 0.4 did. Return None for other or unreadable files. Blocking."""
         if not self.sites.is_page(path):
             return None
         try:
@@ -662,8 +671,11 @@ def begin_scan(
     default_audience: str,
     converted: ConvertedExports,
 ) -> ImportScan:
-    """Begin the survey of files and folders, with what was published before from the folders around them, or
-    from earlier exports of the same programs."""
+    """Create the empty scan for an import of `paths`.
+
+    Its roots cover what was published before from the surrounding folders, or from earlier exports of the
+    same programs.
+    """
     roots = [*converted.folders, *converted.stable_roots]
     for path in paths:
         if path in converted.folders:
@@ -717,13 +729,13 @@ def _is_plain_text(path: Path) -> bool:
 
 
 def _is_note(parsed: ParsedContent) -> bool:
-    """Tell whether a file is a text of its own, whoever links to it."""
+    """Tell whether a file is a text in its own right, which no link makes an attachment."""
     name = (parsed.name or "").lower()
     return parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES)
 
 
 def describe_failure(path: Path, error: DomainError | None) -> FailedFile:
-    """Describe a failure without the path, which stands beside it."""
+    """Build the report of a failed file. The path is cut from the message, since it is shown beside it."""
     if error is None:
         return FailedFile(format_path(path), "")
     return FailedFile(

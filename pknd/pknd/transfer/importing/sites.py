@@ -1,4 +1,7 @@
-"""The sites among the folders of one import: their pages, their scaffolding and their hidden pictures."""
+"""Detection of websites among an import's folders: their pages, scaffolding and hidden pictures.
+
+Scaffolding means the files that only serve to build a site.
+"""
 
 from __future__ import annotations
 
@@ -61,8 +64,10 @@ _HEAD_BYTES = 4096
 
 
 class SiteFinder:
-    """`named_paths` are the files and folders that the user named, and `forced_paths` those that they insist
-    on.
+    """Finder of the website or wiki that each file of an import belongs to.
+
+    `named_paths` are the files and folders that the user named. `forced_paths` are imported even if they are
+    scaffolding.
 
     All methods block. They raise OSError for a file whose site has unreadable settings.
     """
@@ -103,7 +108,7 @@ class SiteFinder:
         self._labels = cache(self._labels_of)
 
     def is_unused_scaffolding(self, path: Path) -> bool:
-        """Tell whether a file is scaffolding that stays out, unless a page links to it."""
+        """Tell whether a file is scaffolding that is left out, as long as no page links to it."""
         try:
             site = self._site_of(path)
         except OSError:
@@ -113,7 +118,10 @@ class SiteFinder:
         return path not in self._linked and self._forced_paths.isdisjoint((path, *path.parents))
 
     def check_repeated_read(self, path: Path) -> bool:
-        """Note that a file is read. Both the walk and a page's link may bring scaffolding."""
+        """Tell whether a scaffolding file was read before, and record that it is read now.
+
+        Both the walk and a page's link may bring the same file.
+        """
         is_repeated = path in self._read_paths
         if path in self._linked or self.is_unused_scaffolding(path):
             self._read_paths.add(path)
@@ -130,6 +138,7 @@ class SiteFinder:
         return site is not None and site.generator is not Generator.NONE
 
     def translate_page(self, path: Path, parsed: ParsedContent, *, as_legacy: bool = False) -> ParsedContent:
+        """Translate a page from its site's syntax. With `as_legacy`, do it as release 0.4 did."""
         site = self._site_of(path)
         if suffix_of(path.name) not in MARKDOWN_SUFFIXES:
             return parsed
@@ -188,7 +197,7 @@ class SiteFinder:
                     break
 
     def navigations(self) -> Iterator[tuple[Path, list[MenuEntry]]]:
-        """Yield each site's navigation, after the path by which the site is known."""
+        """Yield (stable path, menu entries) for each site's navigation."""
         for site in self._with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in list_folder_names(site.docs_folder) or site.layout.navigation_file:

@@ -35,7 +35,7 @@ _SECTION_OPENED = OmissionKind(
 
 
 class TeamFiles:
-    """The `by_path` files of all team exports in one import, by the paths at which they are read."""
+    """The files of all team exports in one import. `by_path` has them by the paths at which they are read."""
 
     def __init__(self) -> None:
         self.by_path: dict[Path, TeamFile] = {}
@@ -46,7 +46,10 @@ class TeamFiles:
         self._private: set[Path] = set()
 
     def add_exports(self, converted: ConvertedExports, request: ImportRequest, people: PeopleView) -> None:
-        """Take the exports of a request. Raises DomainError if a section would go to a team without a yes."""
+        """Register the files of the team exports among `converted`.
+
+        Raise DomainError if a restricted section would go to a whole team without the user's consent.
+        """
         for export in converted.exports:
             output = export.output
             if (index := output.team_index) is None:
@@ -80,7 +83,7 @@ class TeamFiles:
         return self._folders.get(path) or path.parent
 
     def capture(self, path: Path) -> ParsedContent:
-        """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
+        """Parse a team export's file. It stays private if the user has marked it so since. Blocking."""
         parsed, fields = capture_file(path, honour_private_folders=False), self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
             warnings = tuple(
@@ -112,13 +115,16 @@ class TeamFiles:
 
 
 def _has_text_after_comments(text: str) -> bool:
-    """Tell whether a file goes on behind its comments, which are quotations."""
+    """Tell whether a file has text after its exported comments, which are block quotes."""
     _, mark, remarks = text.rpartition(REMARKS_SEPARATOR)
     return bool(mark) and not remarks.rstrip().rpartition("\n")[2].startswith(">")
 
 
 def _is_export_itself(named_path: Path) -> bool:
-    """Tell an export from a folder around it. Windows unpacks a zip into a second folder of its name."""
+    """Tell whether a path is a team's export itself, and not a folder around it.
+
+    Windows unpacks a zip into a second folder of the same name.
+    """
     return any(
         path.is_file()
         for path in (named_path, named_path / INDEX_NAME, named_path / named_path.name / INDEX_NAME)

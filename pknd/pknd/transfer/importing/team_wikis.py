@@ -47,6 +47,7 @@ _ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 async def restore_wikis(
     env: Environment, publisher: Publisher, converted: ConvertedExports, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
+    """Restore the order, folder titles, pins and comments of each team export whose files are stored."""
     for export in converted.exports:
         if (index := export.output.team_index) is None:
             continue
@@ -73,7 +74,8 @@ def _find_imported_pages(
         for name, file in index.files.items()
         if (source := source_at(db, converted.stable_path(export.output.folder / name)))
     )
-    # The exported page itself has had all this. Anything that it lacks now was taken away.
+    # Skip a file whose item is the exported page itself. That page had all this, so anything that it lacks
+    # now was removed.
     new_pages = ((file, state) for file, state in pages if cid_text(state.item) != file.item)
     return [(file, state) for file, state in new_pages if state.heads and not state.is_trashed]
 
@@ -150,7 +152,7 @@ async def _write_comments(
 
 
 def _build_comment(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
-    """Draft a comment. The user signs it, so its first line names its writer, if there is room."""
+    """Build a comment's body. The importing user signs it, so its first line names its author, if it fits."""
     quote = to_record_quote(comment.quote) if comment.quote else None
     comment_text = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
     text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{comment_text}"

@@ -1,4 +1,4 @@
-"""Temporary folders for files that a browser sends, and the place that a dropped folder gets in its tree."""
+"""Temporary folders for files that a browser uploads, and the place in the tree for a dropped folder."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ class UploadFolders:
         self._publisher = publisher
 
     def new_folder(self) -> Path:
-        """Make a folder whose files are copied when they are published; blocking. A start deletes it."""
+        """Create a temporary folder, whose files are copied when they are published. Blocking.
+
+        The daemon deletes the folder when it next starts.
+        """
         name = UPLOAD_PREFIX + self._env.random_bytes(UPLOAD_ID_BYTES).hex()
         return canonical_path(self._env.store.files.make_temporary_folder(name))
 
@@ -39,7 +42,7 @@ class UploadFolders:
         self._publisher.check_free_bytes(size)
 
     async def remove(self, folder: Path, imported: Sequence[Path] = ()) -> None:
-        """Delete a folder, and all that its import has noted of its paths."""
+        """Delete an upload's folder, and all that its import has stored about its paths."""
 
         def forget(db: sqlite3.Connection) -> None:
             forget_uploaded(db, folder)
@@ -52,7 +55,10 @@ class UploadFolders:
                 await self._env.store.write(forget)
 
     async def choose_destination(self, folder: Path, audience: str, target: str) -> str:
-        """Choose the place of a folder that was dropped on `target`: below it, unless it is a copy of it."""
+        """Choose the tree folder for a folder that was dropped on `target`.
+
+        It becomes a subfolder of `target`, unless it is a copy of `target`.
+        """
         subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
         if subfolder.split("/")[-1] == target.split("/")[-1]:
             return target

@@ -16,14 +16,16 @@ _MARKDOWN_TYPE = "text/markdown"
 
 
 class VaultFolders:
-    """Folders that were looked at, each with its tag; None outside a vault and at its top."""
+    """Cache of the nested tag for each folder. A folder outside a vault, or at its top, has none."""
 
     def __init__(self) -> None:
         self._tags: dict[str, str | None] = {}
 
     def with_folder_tag(self, path: Path, parsed: ParsedContent) -> ParsedContent:
-        """Add the tag of its folder to a new note; blocking. Notes that were imported before have none, and
-        stay unchanged."""
+        """Add its folder's tag to a new note. Blocking.
+
+        Notes that were imported before have no such tag, and stay unchanged.
+        """
         if parsed.media_type != _MARKDOWN_TYPE:
             return parsed
         folder = str(path).removesuffix(path.name)
@@ -44,7 +46,7 @@ def _folder_tag(folder: Path) -> str | None:
 
 
 def nested_tag(folders: Sequence[str]) -> str | None:
-    """Make a tag of folders, the outermost first; None if there are none, or no tag can be made of them."""
+    """Join folder names into one tag, the outermost first. Return None if they make no valid tag."""
     parts = []
     for folder in folders:
         with suppress(BadTag):

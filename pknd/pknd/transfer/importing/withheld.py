@@ -16,7 +16,7 @@ from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
 
 
 def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -> list[FileNote]:
-    """Name the files that get more readers only after a yes, and archives that were shared without one.
+    """List the files that need consent to get more readers, and archives that were shared without it.
 
     Raises:
         DomainError: with `strict`, if their changes would go to people whom the request leaves out.
@@ -57,9 +57,10 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
 
 
 def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote]:
-    """Warn of pages that would show others what a shape has covered.
+    """Return warnings about shared pages whose pictures would reveal what a shape has covered.
 
-    A follower can ask nobody. So a page with new pictures is taken out of `plans`, and waits.
+    A followed folder has no user to ask. So there a page with new pictures is removed from `plans`, and
+    waits.
     """
     conversions, notes = scan.converted.conversions, []
     for number, plan in list(plans.items()) if conversions.shape_warnings else ():
@@ -80,7 +81,7 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
 def narrow_audience_notes(
     scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> Iterator[FileNote]:
-    """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
+    """Yield notes on items with fewer readers than a new file gets, though their text does not say so."""
     usual_audience = scan.requested_audience or scan.default_audience
     for number, plan in plans.items():
         # The end of `draft: true` changes no text.
@@ -111,7 +112,10 @@ def narrow_audience_notes(
 
 
 def _sharing_step(scanned: ScannedFile, audience: str, people: PeopleView) -> NextStep:
-    """Name the step that gives a file more readers. An import of a note alone leaves its pictures behind."""
+    """Return the next step that gives a file more readers.
+
+    A note with links is shared as an item, since importing it alone would leave its pictures behind.
+    """
     label = audience_label(people, audience)
     if (
         scanned.links

@@ -1,4 +1,4 @@
-"""Addresses within a static site. They tell nothing of the user's own folders."""
+"""Addresses within a static site. They reveal nothing about the user's own folders."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from pkn_protocol.records.ids import Cid
 from pknd.transfer.exporting.layout import ExportedItem
 
 SEARCH_INDEX_FILE = "search-index.js"
-"""Every site has this file, which tells its folder from that of another export."""
+"""Name of a file that every site has. It tells a site's folder from that of another export."""
 _MAX_SLUG_CHARS = 56
-"""With four bytes each, a number and an ending, this fits a file name."""
+"""At four bytes a character, a slug with a number and an extension still fits in a file name."""
 _DISPLAYED_MEDIA_TYPES = ("image/", "audio/", "video/", "application/pdf")
 
 
 class SlugAllocator:
-    """Readable names for addresses, each given once."""
+    """Allocator of unique, readable names for URLs."""
 
     def __init__(self) -> None:
         self._used = {"index"}
@@ -34,7 +34,7 @@ class SlugAllocator:
         return slug
 
     def try_reserve(self, slug: str) -> bool:
-        """Take exactly this one; whether it was free."""
+        """Reserve exactly this slug, and tell whether it was free."""
         is_free = slug not in self._used
         self._used.add(slug)
         return is_free
@@ -52,7 +52,7 @@ def assign_page_paths(items: Iterable[ExportedItem], previous_paths: Mapping[Cid
 
 
 def content_file_path(exported: ExportedItem, *, is_own: bool) -> str:
-    """Name the file of a content. Its ending is none that a web server or a browser would run."""
+    """Return the site's path for an item's content, with an extension that no server or browser runs."""
     is_displayable = exported.media_type.startswith(_DISPLAYED_MEDIA_TYPES) and (
         is_own or "xml" not in exported.media_type.lower()
     )

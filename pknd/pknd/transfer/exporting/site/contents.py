@@ -15,7 +15,7 @@ from pknd.storage.store.records.trees import Folder, TreeReader
 
 @value_class
 class Chapter:
-    """A folder with its `parts`, or an item with its `path` in the site."""
+    """Entry in a table of contents: a folder with its `parts`, or an item with its `path` in the site."""
 
     title: str
     path: str = ""
@@ -25,7 +25,7 @@ class Chapter:
 def build_table_of_contents(
     db: sqlite3.Connection, owners: Mapping[AuthorId, str], pages: Mapping[Cid, Chapter], *, now: int
 ) -> list[Chapter]:
-    """Arrange the pages of a site. Return nothing if they have neither titled folders nor an order."""
+    """Arrange a site's pages in chapters. Return [] if they have neither titled folders nor an order."""
     is_arranged = False
 
     def chapters_below(tree: TreeReader, folder: str) -> Iterator[Chapter]:

@@ -60,13 +60,16 @@ FEED_FILE = "feed.xml"
 MAX_FEED_ENTRIES = 50
 _SVG = "image/svg+xml"
 _MAX_INLINE_SVG_BYTES = 8 * 1024 * 1024
-"""Of the drawings within one web page."""
+"""The limit for all SVG drawings that are inlined in one web page."""
 _RENDER_TIMEOUT_S = 30.0
-"""Longer than for the web interface: here a text that was not rendered stays so."""
+"""Longer than in the web interface, since a site gets no second chance to render a text."""
 
 
 class SiteExport:
-    """One export. It replaces all that the last one wrote, so an item that is not chosen leaves the site."""
+    """One export of a static site.
+
+    It replaces all that the previous export wrote, so an item that is not selected leaves the site.
+    """
 
     def __init__(
         self, env: Environment, view: PeopleView, contents: ContentReader, request: SiteRequest
@@ -79,13 +82,13 @@ class SiteExport:
         self._fetcher = ContentFetcher(env, contents, timeout_s=request.timeout_ms / 1000)
         self._items: dict[Cid, tuple[ExportedItem, Item]] = {}
         self._entries: dict[Cid, SiteEntry] = {}
-        """Newest first."""
+        """The site's entries by item, newest first."""
         self._backlinks: dict[Cid, list[SiteEntry]] = {}
         self._feed_entries: list[AtomEntry] = []
         self._notes: list[FileNote] = []
 
     async def run(self) -> AsyncGenerator[Progress | ExportSummary, None]:
-        """Write the site, with progress and the summary last.
+        """Write the site. Yield progress, and then the summary.
 
         Raises:
             DomainError: the folder cannot be used, or a filter names nothing.
@@ -122,6 +125,7 @@ class SiteExport:
         )
 
     def _plan_site(self, folder: ExportFolder, db: sqlite3.Connection) -> SiteRenderer:
+        """Select the items, and work out their paths, entries, backlinks and table of contents."""
         sources = {source.item: source for source in all_sources(db)}
         dates, links = {}, {}
         co_written = CoWrittenFilter(folder.previous_paths)
@@ -173,11 +177,11 @@ class SiteExport:
         )
 
     def _is_listed(self, cid: Cid) -> bool:
-        """A picture that a text shows is no entry of lists."""
+        """Tell whether an item appears in the site's lists. A picture that a text shows does not."""
         return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
 
     async def _write_or_read_content(self, cid: Cid, folder: ExportFolder) -> str:
-        """Write an item's file, or return its text."""
+        """Return an item's text, or write its content as a file of the site and return ""."""
         (exported, item), entry = self._items[cid], self._entries[cid]
         if item.payload is None:
             return ""
@@ -191,7 +195,7 @@ class SiteExport:
                     await asyncio.to_thread(folder.write, file.path, cid, content, time=exported.time)
                 return ""
             text = (await asyncio.to_thread(b"".join, content)).decode("utf-8", "replace")
-            # Earlier programs published them.
+            # Earlier releases published hidden comments.
             text = await asyncio.to_thread(without_comments, text, exported.media_type)
         except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
             self._fetcher.missing.setdefault(exported.row, FileNote(exported.title, str(error)))
@@ -200,7 +204,7 @@ class SiteExport:
         return text
 
     async def _render_item(self, folder: ExportFolder, renderer: Renderer, item_id: str) -> RenderedText:
-        """Render an item of the site. Its links know no other items, so it embeds no others either."""
+        """Render an item of the site. It can link to and embed only items that are in the site too."""
         cid = parse_cid(item_id)
         exported, source_text = self._items[cid][0], await self._write_or_read_content(cid, folder)
         html = (
@@ -231,7 +235,7 @@ class SiteExport:
         plain_text = visible_text(text)
         entry.words = " ".join(dict.fromkeys(plain_text.lower().split()))
         if html and exported.is_markdown and item.page_sketch is None:
-            # Earlier programs signed Markdown source as the excerpt.
+            # Earlier releases signed Markdown source as the excerpt.
             entry.excerpt = excerpt_of(plain_text, entry.title)
         web_page = web_pages.render_item(entry, text, self._backlinks.get(cid, ()))
         # A web page without its text must not replace one that has it.
@@ -269,9 +273,9 @@ class SiteExport:
     def _sanitize_html(
         self, html: str, links: Links, site_root: str, broken_links: set[str] | None = None
     ) -> str:
-        """Clean a text.
+        """Sanitize a text's HTML, and point its links at the site below `site_root`.
 
-        Its links lead to the site below `site_root`; those to other items become plain words.
+        Links to items outside the site become plain text, and are added to `broken_links`.
         """
         inline_budget = _MAX_INLINE_SVG_BYTES
 
@@ -322,7 +326,7 @@ class SiteExport:
 def _find_warnings(
     db: sqlite3.Connection, item: Cid, source: Source | None, *, is_future_dated: bool
 ) -> Iterator[str]:
-    """Name the signs that a post is not meant to be on the site."""
+    """Yield a warning for each sign that a post is not meant to be on the site."""
     step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
     if is_future_dated:
         yield "it is dated in the future, and is on the site already"

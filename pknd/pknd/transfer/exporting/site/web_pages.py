@@ -1,4 +1,4 @@
-"""The files of a static site, made from its entries."""
+"""Rendering of a static site's files from its entries."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ENTRIES_PER_LIST = 100
 
 @value_class
 class Attachment:
-    """Content that is a file of its own; a browser saves it under `name`."""
+    """An item's content as a separate file of the site. A browser saves it under `name`."""
 
     path: str
     name: str
@@ -31,7 +31,7 @@ class Attachment:
 
 @dataclass(slots=True)
 class SiteEntry:
-    """An item as the site shows it. `date` in ms since 1970; `words` are the different ones of its text."""
+    """An item as the site shows it. `date` is in ms since 1970. `words` has each word of its text once."""
 
     path: str
     title: str
@@ -46,7 +46,7 @@ class SiteEntry:
 
 
 class SiteRenderer:
-    """Templates for one site. Links are relative, so it works below any address and from the disk."""
+    """Renderer of one site's files. Links are relative, so the site works at any address and from disk."""
 
     def __init__(self, title: str, entries: Sequence[SiteEntry], contents: Sequence[Chapter] = ()) -> None:
         self._entries = entries
@@ -79,7 +79,7 @@ class SiteRenderer:
         )
 
     def render_other_files(self) -> Iterator[tuple[str, bytes]]:
-        """Make the lists, the search and the style, each with its path."""
+        """Yield the path and bytes of each list page, the table of contents, the search and the style."""
         yield from self._render_lists("index", "", self._entries)
         for tag, stem in self._tag_paths.items():
             yield from self._render_lists(stem, f"#{tag}", self._entries_by_tag[tag])
