@@ -1,4 +1,4 @@
-"""Why a document's text is missing, and how the user is told."""
+"""Reasons why a document's text could not be extracted, and the message for the user."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ class ExtractionProblem(StrEnum):
 
 
 SCAN_PROBLEMS = frozenset({ExtractionProblem.SCAN, ExtractionProblem.SCANNED_PAGES})
-"""The problems that recognition solves."""
+"""The problems that text recognition (OCR) can solve."""
 ILLEGIBLE_PART = "a part of it is illegible or damaged"
 
 
 def describe_missing_text(problem: ExtractionProblem | None, *, in_part: bool) -> str | None:
-    """Tell the user what is missing, and why."""
+    """Return a message that says why all or part of a document's text is missing, or None."""
     return None if problem is None else f"{PART_OF_TEXT if in_part else NO_TEXT}: {problem}"

@@ -1,4 +1,4 @@
-"""Text for XML documents."""
+"""Replacement of the characters that are not allowed in XML documents."""
 
 from __future__ import annotations
 

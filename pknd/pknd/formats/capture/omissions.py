@@ -33,6 +33,8 @@ _LOST_WORDS = OmissionKind(
 
 @dataclass(slots=True)
 class Omissions:
+    """Tally of the content that an import skipped, kept private or could not convert."""
+
     _counts: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
 
     def add(self, kind: OmissionKind, name: str = "", count: int = 1) -> None:
@@ -41,7 +43,7 @@ class Omissions:
             self._counts.setdefault(kind, Counter())[name[:_MAX_NAME_CHARS]] += count
 
     def add_lost_words(self, page: str, words: tuple[str, ...]) -> None:
-        """Count a page if it lacks words, and name them."""
+        """Report a page whose conversion lost `words`, and quote them. Do nothing if there are none."""
         if words:
             self.add(_LOST_WORDS, f'{page} ("{" ".join(words)}")')
 

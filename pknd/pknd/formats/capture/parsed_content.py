@@ -17,7 +17,7 @@ from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 MAX_ANALYSED_BYTES = 4 * 1024 * 1024
 # Finding its tags and hidden comments needs several copies of a note in memory.
 MAX_NOTE_BYTES = 128 * 1024 * 1024
-# Own files above this stay where they lie and are referenced (DESIGN: own files are not held twice).
+# The user's own files above this size are referenced in place, so that they are not stored twice.
 REFERENCE_ABOVE_BYTES = 1024 * 1024
 
 
@@ -69,6 +69,7 @@ class ParsedContent:
 
     @property
     def missing_text(self) -> str | None:
+        """Return a message that says why the text is missing or incomplete, or None."""
         return describe_missing_text(self.problem, in_part=bool(self.text))
 
 

@@ -17,9 +17,9 @@ from pknd.formats.hub.download import ModelError
 from pknd.formats.hub.tensors import Floats, TensorFile
 
 _CACHED_FLOATS = 32 * 1024
-"""Several passes over an array are made in pieces that stay in the CPU's cache."""
+"""Size of the pieces in which an array is processed, so that each stays in the CPU's cache."""
 _COLUMN_MULTIPLE = 16
-"""BLAS is much slower with a number of columns that is no multiple of this."""
+"""Columns are padded to a multiple of this number, since BLAS is much slower otherwise."""
 _SAFE_EXPONENT = 80.0
 """Powers of two within this range neither overflow nor become denormal, which is slow."""
 _GELU_SCALE = math.sqrt(2 / math.pi)
@@ -103,6 +103,8 @@ def _gelu(x: Floats) -> Floats:
 
 
 class Bert:
+    """BERT encoder in NumPy, which turns token ids into one vector for each token."""
+
     def __init__(self, weights: Path, config: Mapping[str, Any]) -> None:
         positions = config.get("position_embedding_type", "absolute")
         if (config.get("model_type"), config.get("hidden_act"), positions) != ("bert", "gelu", "absolute"):

@@ -1,4 +1,4 @@
-"""The daemon's side of the process that runs a model. All methods block."""
+"""Client of the child process that runs an embedding model. All methods block."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
 _REQUEST_TIMEOUT_SECONDS = 120.0
-"""For a request. It needs a tenth of a second, but other programs come first."""
+"""Time limit of one request. It needs a tenth of a second, but the process has a low priority."""
 _MAX_DIMENSIONS = 4096
 _ENVIRONMENT = {
     **ONE_THREAD_ENVIRONMENT,
@@ -26,14 +26,17 @@ _ENVIRONMENT = {
 
 @value_class
 class TextEmbedding:
-    """Unit vectors of a text, and of those of its sentences that fitted into the model: at least one."""
+    """Unit vectors of a text and of each sentence that fitted into the model. At least one sentence fits."""
 
     vector: NDArray[np.float32]
     sentences: NDArray[np.float32]
 
 
 class Embedder:
-    """A model in a process that ends when it is unused. `vocabulary_size` is known after the first reply."""
+    """Embedding model in a child process that exits when idle.
+
+    `vocabulary_size` is known after the first reply.
+    """
 
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self.vocabulary_size = 0
@@ -49,7 +52,7 @@ class Embedder:
 
     @property
     def is_loaded(self) -> bool:
-        """Whether the running process has replied before."""
+        """Whether the running process has replied before, and so has loaded the model."""
         return (pid := self.worker.pid) is not None and pid == self._last_replier_pid
 
     def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
@@ -65,7 +68,7 @@ class Embedder:
             raise ModelError("the model is damaged: its vectors are invalid") from error
 
     def _decode_reply(self, reply: bytes, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        """Read dimensions, size of the vocabulary, each text's number of vectors, and then the vectors."""
+        """Decode a reply: dimensions, vocabulary size, each text's number of vectors, then the vectors."""
         header = np.frombuffer(reply, "<u4", 2 + len(texts))
         width, self.vocabulary_size, *counts = header.tolist()
         vectors = np.frombuffer(reply, "<f4", offset=header.nbytes).reshape(sum(counts), width)

@@ -1,4 +1,4 @@
-"""The models that have a name in the settings, and the files of a model."""
+"""Embedding models that the settings can name, and the fingerprint of a model's files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.formats.hub.download import (
 )
 
 LENGTH_CONFIG, POOLING_CONFIG = "sentence_bert_config.json", "1_Pooling/config.json"
-"""These two may be missing."""
+"""Optional files of a model, with its maximum text length and its pooling mode."""
 _MODEL_FILES = (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, LENGTH_CONFIG, POOLING_CONFIG)
 _MEAN_POOLING_DIGEST = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
 PUBLISHED_MODELS = {

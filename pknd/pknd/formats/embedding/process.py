@@ -1,4 +1,4 @@
-"""The confined process that holds a model. Its arguments are the model's folder and fingerprint.
+"""Sandboxed process that runs an embedding model. Its arguments are the model's folder and fingerprint.
 
 A request is a JSON list of texts, each a title followed by sentences. The reply is described in `embedder`.
 """
@@ -23,13 +23,15 @@ from pknd.formats.embedding.models import LENGTH_CONFIG, POOLING_CONFIG, fingerp
 from pknd.formats.hub.download import CONFIG_FILE, FAILED, TOKENIZER_FILE, WEIGHTS_FILE, ModelError
 
 _MAX_MEMORY_BYTES = 4 * 1024**3
-"""Address space, which also suffices for a large BERT."""
+"""Limit on the address space, which also suffices for a large BERT."""
 _NICENESS = 5
-"""Questions pass through this process too, so it must not starve."""
+"""Only slightly lowered priority. Queries are embedded here too, so the process must not starve."""
 _MAX_TOKENS = 256
 
 
 class _Model:
+    """Tokenizer and BERT encoder of one model, which answer requests with vectors."""
+
     def __init__(self, folder: Path) -> None:
         config = _read_config(folder / CONFIG_FILE)
         tokenizers.set_max_threads(1)
@@ -51,7 +53,7 @@ class _Model:
         return self._reply_header + np.array(counts, "<u4").tobytes() + np.array(vectors, "<f4").tobytes()
 
     def _tokenise_text(self, title: str, sentences: Sequence[str]) -> tuple[list[int], list[int]]:
-        """Return the tokens of the title and of the sentences that fit, and where each of these ends."""
+        """Return the token ids of a title and of the sentences that fit, and the end offset of each part."""
         ids = [self._start_token, *self._token_ids(title)[: self._max_tokens // 3]]
         ends = [len(ids)]
         for sentence in sentences:
@@ -67,7 +69,7 @@ class _Model:
 
 
 def _uses_cls_pooling(folder: Path) -> bool:
-    """Tell whether the first token stands for a text, or the mean of all.
+    """Tell whether a text's vector is that of its first (CLS) token, rather than the mean of all tokens.
 
     sentence-transformers names the mode since its version 5.4. Before, each mode had a flag.
     """

@@ -1,1 +1,1 @@
-"""Texts as safe HTML, for the web interface and for exports."""
+"""Rendering of texts as safe HTML, for the web interface and for exports."""

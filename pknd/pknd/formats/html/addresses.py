@@ -1,4 +1,4 @@
-"""Links for bare web and mail addresses. They are found in the parsed text, where escapes are resolved."""
+"""Plugin that links bare web and mail addresses. It searches the parsed text, where escapes are resolved."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ _STOP_CHARS = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a
 _ADDRESS_REST = re.compile(
     rf"(?>(?!(?<=[a-z])[{SPACELESS_SCRIPTS}])[^/{_STOP_CHARS}]){{0,300}}+(?:/[^{_STOP_CHARS}]{{0,8000}})?"
 )
-"""The most that an address takes. East Asian words and punctuation follow it without a space."""
+"""Longest possible rest of an address. East Asian words and punctuation follow it without a space."""
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
 _NOT_A_MAIL_HOST = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
-"""What follows the sign in `logo@2x.png` and `git@example.org:team/wiki`."""
+"""Text after an `@` that is no mail host, as in `logo@2x.png` and `git@example.org:team/wiki`."""
 _INNER_UNDERSCORE = re.compile(r"(?<=\w)_(?=\w)")
-"""The library refuses it in a host's name. Browsers do not, and intranets have such names."""
+"""Underscore in a host name. The library refuses it, but browsers do not, and intranets have such names."""
 _LINKIFY = LinkifyIt()
 
 

@@ -1,4 +1,4 @@
-"""Anchors within texts, in one spelling, and the parts that they name.
+"""Normalisation of anchors, and extraction of the section of a text that an anchor names.
 
 GitHub, MkDocs and Obsidian each spell the anchor of a heading in their own way. Ids and the fragments of
 links are both reduced to what the three have in common.
@@ -11,7 +11,7 @@ import unicodedata
 from urllib.parse import unquote
 
 HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
-"""A stated anchor behind a heading, such as `{#name}`."""
+"""Explicit anchor after a heading, such as `{#name}`."""
 _TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
 _ID = re.compile(r'\sid="([^"]*)"')
 _HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")
@@ -22,13 +22,13 @@ _PUNCTUATION = re.compile(r"[^\w\s-]")
 
 
 def normalise_anchor(name: str) -> str:
-    """Spell a heading, an id or a fragment."""
+    """Reduce a heading, an id or a link's fragment to lower-case words joined by hyphens."""
     letters = unicodedata.normalize("NFC", _ACCENTS.sub("", unicodedata.normalize("NFKD", name).lower()))
     return _WORD_SEPARATORS.sub("-", _PUNCTUATION.sub("", letters)).strip("-")
 
 
 def anchor_of_link(href: str) -> str:
-    """Return the anchor that a link names; empty if it names none."""
+    """Return the normalised anchor that a link points to, or "" if it has none."""
     if href.startswith("[["):
         # Obsidian names a heading below another one as Note#Chapter#Section.
         _, hash_sign, name = href[2:-2].partition("|")[0].rpartition("#")
@@ -37,7 +37,10 @@ def anchor_of_link(href: str) -> str:
 
 
 def extract_section(rendered: str, name: str) -> str | None:
-    """Cut out a heading with all below it, or the block that has an id. The result is not clean yet."""
+    """Return the HTML of the heading with an anchor and its section, or of the block with that id.
+
+    Return None if nothing has the anchor. The result is not sanitized yet.
+    """
     open_tags: list[re.Match[str]] = []
     previous, depth = slice(0), 0
     for tag in _TAG.finditer(rendered):

@@ -1,5 +1,7 @@
-"""Callouts as GitHub, Obsidian, MkDocs, Docusaurus, VitePress, MyST, GitBook, Wiki.js and HedgeDoc
-write them."""
+"""Plugin for callouts: boxes with a note, a tip or a warning.
+
+It reads the syntax of GitHub, Obsidian, MkDocs, Docusaurus, VitePress, MyST, GitBook, Wiki.js and HedgeDoc.
+"""
 
 from __future__ import annotations
 
@@ -79,13 +81,13 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
 
 
 def _add_text_beside_tag(state: StateBlock, text: str) -> None:
-    """Keep the words that share a line with a tag of GitBook."""
+    """Add a paragraph for any text that shares a line with one of GitBook's hint tags."""
     if content := _GITBOOK_HINT_END.sub("", text).strip():
         state.tokens += _block_tokens("p", content)
 
 
 def _find_closing_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int | None:
-    """Find the line that closes a callout, past code and other callouts within it."""
+    """Find the line that closes a callout, skipping code and nested callouts."""
     depth, fence = 0, ""
     for line in range(first, end):
         text = _line_text(state, line)
@@ -109,7 +111,7 @@ def _line_text(state: StateBlock, line: int) -> str:
 
 
 def _unify_callouts(state: StateCore) -> None:
-    """Give the callouts of all dialects the same elements."""
+    """Rewrite the tokens of callouts in every syntax so that they render as the same HTML elements."""
     tokens, index = state.tokens, 0
     open_tokens: list[Token] = []
     while index < len(tokens):
@@ -149,7 +151,10 @@ def _unify_callouts(state: StateCore) -> None:
 
 
 def _open_callout(token: Token, kind: str, title: str, fold: str) -> list[Token]:
-    """Make a token open a callout, and return its title. With `fold` "-" it begins closed, with "+" open."""
+    """Turn a token into the opening of a callout, and return the tokens of its title.
+
+    If `fold` is "-" the callout is collapsible and starts closed, and if it is "+" it starts open.
+    """
     tone, name = CALLOUT_TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
     token.tag = "details" if fold else "blockquote"
     token.attrs = {"class": f"callout callout-{tone}", **({"open": ""} if fold == "+" else {})}

@@ -1,4 +1,4 @@
-"""Frames around the wordings of a conflict, and buttons that choose among them."""
+"""HTML frames around the wordings (sides) of a merge conflict, and buttons that choose among them."""
 
 from __future__ import annotations
 
@@ -23,15 +23,17 @@ _BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" 
 
 
 class MergedVersion(NamedTuple):
+    """One of the versions that were merged into a text."""
+
     owner: str
-    """As in "Keep Bruno's" and "Keep yours"."""
+    """Possessive for a button's label, as in "Keep Bruno's" and "Keep yours"."""
     text: str
 
 
 def conflict_frame(conflict: ConflictBlock, task_mark: str) -> list[str]:
-    """Return the HTML before, between and behind the wordings of a place.
+    """Return the HTML before, between and after the wordings of a conflict.
 
-    `task_mark` leaves room for buttons.
+    With `task_mark` it has placeholders for buttons.
     """
     count = len(conflict.wordings)
 
@@ -47,7 +49,10 @@ def conflict_frame(conflict: ConflictBlock, task_mark: str) -> list[str]:
 
 
 def render_with_frames(text: str, render: Callable[[str], str], task_mark: str = "") -> str:
-    """Render a text in pieces, for formats whose lines do not depend on each other."""
+    """Render a text piece by piece, with a frame around each conflict.
+
+    This suits formats whose lines do not depend on each other.
+    """
     lines, parts, next_line = split_lines(text), list[str](), 0
 
     def render_lines(numbers: Sequence[int]) -> str:
@@ -66,12 +71,12 @@ def render_with_frames(text: str, render: Callable[[str], str], task_mark: str =
 
 
 def render_verbatim(text: str, task_mark: str = "") -> str:
-    """Show a text letter by letter."""
+    """Render a text unchanged as a block of code, with a frame around each conflict."""
     return render_with_frames(text, lambda piece: f"<pre><code>{html.escape(piece)}</code></pre>", task_mark)
 
 
 def prepend_notice(markup: str, notice: str) -> str:
-    """Put a sentence about the versions that a text lacks above it."""
+    """Put a notice above a text's HTML, about the versions that are missing from it."""
     return (
         f'<blockquote class="callout"><p>{html.escape(notice)}</p></blockquote>{markup}' if notice else markup
     )
@@ -80,7 +85,7 @@ def prepend_notice(markup: str, notice: str) -> str:
 def add_choice_buttons(
     sanitized: Markup, text: str, task_mark: str, item_id: str, versions: Sequence[MergedVersion]
 ) -> Markup:
-    """Put buttons where `conflict_frame` has left room. They belong to the form "tasks".
+    """Replace the placeholders of `conflict_frame` with buttons, which belong to the form "tasks".
 
     `versions` are those that were merged into the text.
     """
@@ -105,7 +110,7 @@ def add_choice_buttons(
 
 
 def _wording_owners(wordings: Sequence[str], versions: Sequence[MergedVersion]) -> list[str | None]:
-    """Name the version that each wording comes from, where only one has its words."""
+    """Return the owner of the version that each wording comes from, where that is unambiguous."""
     # A version with marks has taken over other people's wordings.
     if len({version.owner for version in versions}) < len(versions) or any(
         BEGIN_MARKER in version.text for version in versions

@@ -1,6 +1,7 @@
-"""Markdown with conflicts. Each wording is parsed by itself, as a part of the code or table around it.
+"""Plugin that renders Markdown with merge conflicts.
 
-The marks never reach the parser, which would make headings and quotations of them.
+Each wording (side) of a conflict is parsed by itself, as a part of the code or table around it. The conflict
+marks never reach the parser, which would make headings and quotations of them.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ _Line = tuple[str, int]
 """A line to parse, and its number in the text. Tasks are found by that number."""
 _NO_LINE_NUMBER = -1
 _PLACEHOLDER = re.compile(r"<!--\0([0-9]+)-->")
-"""Stand-in for a conflict. The parser has replaced each NUL of the text."""
+"""Placeholder for a conflict. No text can contain it, since the parser has replaced each NUL."""
 _INDENT = re.compile(r"[ \t>]*")
 _BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
 _HEAD_LINES = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
-"""The blocks that a conflict interrupts, and how many of their first lines each part needs."""
+"""Blocks that a conflict may interrupt, and how many of their first lines must be repeated to reopen them."""
 
 
 def conflicts_plugin(markdown: MarkdownIt) -> None:
@@ -37,7 +38,7 @@ def conflicts_plugin(markdown: MarkdownIt) -> None:
 
 
 def _parse_stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
-    """Read a mark whose fellows were deleted."""
+    """Show a lone conflict mark as code, if the conflict's other marks were deleted."""
     mark = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]]
     if mark in (BEGIN_MARKER, END_MARKER) and not silent:
         state.push("html_block", "", 0).content = f"<p><code>{html.escape(mark)}</code></p>\n"
@@ -74,7 +75,7 @@ def _parse_blocks(state: StateCore) -> None:
 def _split_at_conflicts(
     markdown: MarkdownIt, lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[_Line], list[list[list[_Line]]]]:
-    """Part a text into the lines around its conflicts, with stand-ins, and the lines of each wording."""
+    """Split a text into the lines outside its conflicts, with placeholders, and each wording's lines."""
     sample, spans = _sample_text(lines, conflicts)
     tokens = list[Token]()
     markdown.block.parse("".join(sample), markdown, {}, tokens)
@@ -127,6 +128,7 @@ def _wording_lines(
     closing: list[str],
     end_block: Token | None,
 ) -> list[_Line]:
+    """Return a wording's lines, with added lines that open and close the block that it interrupts."""
     if not any(lines[index].strip() for index in wording):
         return []
     # Code ends by itself, and a formula does not.
@@ -141,7 +143,10 @@ def _wording_lines(
 def _sample_text(
     lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[str], list[tuple[int, int]]]:
-    """Make a text with one wording in each place, which shows the blocks. Also return where each one lies."""
+    """Resolve each conflict to its longest wording, so that the text's blocks can be parsed.
+
+    Return the lines, and the range of lines of each chosen wording.
+    """
     sample, spans, next_line = list[str](), [], 0
     for conflict in conflicts:
         sample += lines[next_line : conflict.begin]
@@ -153,7 +158,7 @@ def _sample_text(
 
 
 def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> list[str]:
-    """Return the lines that open a block again."""
+    """Return the first lines of an interrupted block, such as a fence or a table's head, to reopen it."""
     if token is None or token.map is None:
         return []
     head = list(sample[token.map[0] : min(token.map[0] + _HEAD_LINES[token.type], until)])
@@ -165,7 +170,7 @@ def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> 
 
 
 def _reopen_list_items(sample: Sequence[str], tokens: Sequence[Token], begin: int, end: int) -> list[str]:
-    """Return lines that open again the items of lists that begin within a conflict and go on behind it."""
+    """Return lines that reopen the list items that begin inside a conflict and continue after it."""
     spans = (token.map for token in tokens if token.type == "list_item_open" and token.map)
     first_lines = (
         first for first, last in spans if begin <= first < end and "".join(sample[end:last]).strip()

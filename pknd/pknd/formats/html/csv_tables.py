@@ -1,4 +1,4 @@
-"""A CSV file as a table, whichever separator it uses."""
+"""Rendering of a CSV file as an HTML table, whichever separator it uses."""
 
 from __future__ import annotations
 
@@ -12,13 +12,16 @@ from itertools import islice
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Limits of the table. A browser takes seconds for a larger one."""
 _SEPARATORS = "\t;,|"
-"""If two fit equally, the first counts: a file with semicolons often has decimal commas."""
+"""Possible separators. The earlier wins a tie, since a file with semicolons often has decimal commas."""
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n')
 _SAMPLE_ROWS = 50
 
 
 def csv_table(text: str, *, is_complete: bool = True) -> str | None:
-    """Write a table as HTML; None if the text is none."""
+    """Render CSV as an HTML table. Return None if the text has no rows or is not valid CSV.
+
+    Without `is_complete` the text is only the file's beginning, so its last row is dropped.
+    """
     text = text.removeprefix("\ufeff")
     declaration = _SEPARATOR_LINE.match(text)
     text = text[declaration.end() :] if declaration else text
@@ -52,7 +55,7 @@ def csv_table(text: str, *, is_complete: bool = True) -> str | None:
 
 
 def _score_separator(text: str, separator: str) -> int:
-    """Count the first rows that a separator divides into the same number of cells."""
+    """Count how many of the first rows a separator divides into the same number of cells."""
     rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLE_ROWS)
     try:
         return max(Counter(len(row) for row in rows if len(row) > 1).values(), default=0)

@@ -1,4 +1,4 @@
-"""Mermaid diagrams in rendered texts, as pictures. `pknd.formats.html.drawing` draws them."""
+"""Replacement of Mermaid diagrams in rendered texts by pictures. `pknd.formats.html.drawing` draws them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.entities import unescape
 
 DIAGRAM_SOURCE_TAG = '<pre class="mermaid">'
 DIAGRAM_URL_PREFIX = f"drawn-{secrets.token_hex(8)}/"
-"""Beginning of a picture's address whose rest is its SVG in base64. No text can know it."""
+"""Prefix of a diagram's picture URL, followed by the SVG in base64. It is random, so no text can forge it."""
 
 _DIAGRAM_BLOCK = re.compile(f"{DIAGRAM_SOURCE_TAG}<code>([^<]*)</code></pre>")
 _TITLE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
@@ -24,7 +24,7 @@ _PARSE_ERROR_PREFIX = re.compile(r"^Diagram parse error \([\w-]+\): ")
 _MAX_SOURCE_CHARS = 50_000
 """Mermaid's own limit."""
 _MAX_PICTURE_CHARS = 8 * 1024 * 1024
-"""Of the cache, and of one text's pictures: about 200 diagrams."""
+"""Limit on the size of the cache, and of one text's pictures. It suffices for about 200 diagrams."""
 _MAX_REASON_CHARS = 200
 _IDLE_SECONDS = 120.0
 _RETRY_SECONDS = 120.0
@@ -32,7 +32,7 @@ _RETRY_SECONDS = 120.0
 
 
 class DiagramRenderer:
-    """The process that draws, and its latest pictures. All methods block; one thread draws."""
+    """Client of the process that draws diagrams, with a cache. All methods block, and one thread draws."""
 
     def __init__(self, *, seconds: float, start_seconds: float) -> None:
         self._worker = Worker(
@@ -45,7 +45,7 @@ class DiagramRenderer:
         self._cache = Memo(_MAX_PICTURE_CHARS)
 
     def draw_diagrams(self, rendered: str) -> str:
-        """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
+        """Replace the diagrams in HTML by pictures. A diagram that fails shows the reason and its source."""
         seconds_left, chars_left = self._timeout_s, _MAX_PICTURE_CHARS
 
         def replace_block(block: re.Match[str]) -> str:
@@ -76,7 +76,7 @@ class DiagramRenderer:
         self._worker.close()
 
     def _start_worker(self) -> bool:
-        """Start the process, so that loading its library counts against no diagram."""
+        """Start the process in advance, so that no diagram's time is spent on loading its library."""
         try:
             return self._worker.pid is not None or bool(find_spec("mmdr") and self._worker.ask(b""))
         except WorkerFailed:

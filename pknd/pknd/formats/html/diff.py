@@ -1,4 +1,4 @@
-"""The differences between two cleaned texts, marked in their paragraphs, lists and table cells."""
+"""Diff of two sanitized HTML texts, marked inside their paragraphs, lists and table cells."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.conflict_frames import FRAME_START, SIDE_START
 
 _MAX_STEPS = 6_000_000
-"""Pairs of words or blocks compared for one view. Beyond that, whole blocks count as replaced."""
+"""Limit on the pairs of words or blocks that one diff compares. Beyond it, whole blocks count as replaced."""
 _MAX_DEPTH = 40
-"""Deeper elements are compared as a whole."""
+"""Limit on nesting. Deeper elements are compared as a whole."""
 _MIN_SIMILARITY = 0.4
-"""The share of words that makes one block an edit of another."""
+"""Share of words that two blocks must have in common for one to count as an edit of the other."""
 _MIN_FOLDED_BLOCKS = 3
 _AUTOJUNK_THRESHOLD = 200
-"""In longer rows of words the matcher does not begin at frequent ones, which would take cubic time."""
-# Cleaning has closed each element, and has written each tag in one way.
+"""Length above which the matcher starts no match at a frequent word, which would take cubic time."""
+# The sanitizer has closed each element, and has written each tag in one way.
 _TAG_OR_TEXT = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
 _WORD = lazy_pattern(
     r"&#?\w+;|\s+|\d++(?>[.,:]\d++)++|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.",
@@ -41,14 +41,14 @@ _ADDED, _REMOVED = "ins", "del"
 
 
 class _Word(NamedTuple):
-    """A word, space, sign or picture, with the start and end tags around it."""
+    """Word, space, punctuation mark or picture, with the start and end tags that enclose it."""
 
     html: str
     enclosing_tags: tuple[tuple[str, str], ...] = ()
 
 
 class _Node(NamedTuple):
-    """An element with all its `html`. Text has no `name`, nor has a run of text and inline elements."""
+    """Element or text of parsed HTML. `name` is empty for text, and for a run of text and inline elements."""
 
     html: str
     name: str = ""
@@ -61,7 +61,10 @@ class _Node(NamedTuple):
 
 
 def diff_html(before: Markup, after: Markup) -> Markup | None:
-    """Mark insertions and deletions in a text, and fold what stayed. None if both look the same; blocking."""
+    """Return `after` with insertions and deletions marked, and long unchanged parts folded.
+
+    Return None if both texts look the same. The call blocks.
+    """
     pieces = list(_Comparison().diff_blocks(_parse_nodes(before), _parse_nodes(after)))
     if not any(is_changed for _, is_changed in pieces):
         return None
@@ -78,7 +81,7 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
 
 
 def mark_wording_differences(sanitized: Markup) -> Markup:
-    """Mark in each wording of a conflict the words that the other one lacks; blocking."""
+    """Mark in each side of a two-sided conflict the words that the other side does not have. It blocks."""
     comparison, parts = _Comparison(shows_removals=False), []
     for node in _parse_nodes(sanitized):
         sides = (
@@ -132,13 +135,13 @@ def _normalise_tag(part: re.Match[str]) -> str:
         # A text's own marks must not pass for changes.
         return f"<{part[1]}{'u' if part[2] == _ADDED else 's'}>"
     if part[2] in ("input", "audio", "video") and not part[1]:
-        # The cleaner adds its attributes in any order.
+        # The sanitizer adds its attributes in any order.
         return f"<{part[2]}{''.join(sorted(_ATTRIBUTE.findall(part[0])))}>"
     return part[0]
 
 
 def _group_blocks(nodes: Sequence[_Node]) -> list[_Node]:
-    """List the blocks among some nodes. Each run of others is one block without a name."""
+    """Group nodes into blocks. Each run of text and inline elements becomes one block without a name."""
     blocks: list[_Node] = []
     for is_block, group in groupby(nodes, lambda node: node.name in _BLOCK_ELEMENTS):
         run = list(group)
@@ -185,13 +188,13 @@ def _without_ids(html: str) -> str:
 
 
 def _expanded_start_tag(block: _Node) -> str:
-    """Return a block's start tag, so that no change is hidden in it."""
+    """Return a block's start tag, with a closed `<details>` opened so that it hides no change."""
     is_folded = block.name == "details" and ' open="' not in block.start_tag
     return f'{block.start_tag[:-1]} open="">' if is_folded else block.start_tag
 
 
 def _mark_whole_block(block: _Node, mark: str) -> str:
-    """Write a block that is new or gone as a whole."""
+    """Return the HTML of a block that was added or removed as a whole, marked as such."""
     if not block.name:
         return _wrap_in_mark(block.html, mark)
     start = _without_ids(_expanded_start_tag(block)) if mark == _REMOVED else _expanded_start_tag(block)
@@ -200,6 +203,8 @@ def _mark_whole_block(block: _Node, mark: str) -> str:
 
 
 class _Comparison:
+    """One diff of HTML nodes, with a limited budget of comparison steps."""
+
     def __init__(self, *, shows_removals: bool = True) -> None:
         self._steps_left = _MAX_STEPS
         self._shows_removals = shows_removals
@@ -219,6 +224,7 @@ class _Comparison:
                 yield "".join(self._diff_replaced_blocks(before[old_range], after[new_range])), True
 
     def _diff_replaced_blocks(self, before: list[_Node], after: list[_Node]) -> Iterator[str]:
+        """Pair each new block with a similar old block, if there is one, and yield the marked HTML."""
         next_old = 0
         is_same_count = len(before) == len(after)
         kinds = [_block_kind(block) for block in before]
@@ -278,7 +284,7 @@ class _Comparison:
     def _match_runs(
         self, old: Sequence[object], new: Sequence[object]
     ) -> Iterator[tuple[bool, slice, slice]]:
-        """Cut two rows into pairs of runs, and say of each pair whether its runs are equal."""
+        """Split two sequences into pairs of runs. Yield whether each pair is equal, and its two slices."""
         min_length = min(len(old), len(new))
         head = next((index for index in range(min_length) if old[index] != new[index]), min_length)
         tail = next(
@@ -312,7 +318,10 @@ def _word_set(block: _Node) -> set[str]:
 
 
 def _block_kind(block: _Node) -> str:
-    """Return what an edit keeps of a block. One empty line turns all entries of a list into paragraphs."""
+    """Return a block's start tag without ids. A block and its edited version must agree in it.
+
+    Bare text counts as a paragraph, since one empty line turns all items of a list into paragraphs.
+    """
     return _without_ids(block.start_tag) or "<p>"
 
 

@@ -1,4 +1,4 @@
-"""A confined process that draws Mermaid diagrams: `python -m pknd.formats.html.drawing`.
+"""Sandboxed process that draws Mermaid diagrams: `python -m pknd.formats.html.drawing`.
 
 A request is a diagram's source. The reply is SVG, or `!` and the reason why there is none.
 """
@@ -24,7 +24,10 @@ _CLICK_STATEMENT = re.compile(
 
 
 def draw(source: str) -> bytes:
-    """Draw a diagram for white paper, at its natural size. Dark themes invert it, which keeps contrasts."""
+    """Draw a diagram as SVG on a white background, at its natural size.
+
+    Dark themes invert the picture, which keeps its contrasts.
+    """
     if _CLICKABLE_DIAGRAM.search(source):
         # A picture has no links, and mmdr draws the words of a linked box in the corner.
         source = _CLICK_STATEMENT.sub("", source)

@@ -1,4 +1,4 @@
-"""Table of contents of a cleaned text."""
+"""Table of contents of a text in sanitized HTML."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ _MAX_HEADINGS = 200
 _MAX_LEVELS = 3
 _MAX_HEADING_CHARS = 120
 _ENTRY_HTML = Markup('<li data-depth="{}"><a href="#{}" dir="auto">{}</a></li>')
-# Cleaning has written each tag in one way. A heading ends at the next one, which keeps the search linear.
+# The sanitizer has written each tag in one way. A heading ends at the next one, which keeps the search
+# linear.
 _HEADING = re.compile(r'<h([1-6])\b[^<>]*? id="([^"<>]+)"[^<>]*>(.*?)(?=</?h[1-6])', re.DOTALL)
 _TAG = re.compile(r"<[^<>]*>")
 
@@ -26,7 +27,7 @@ class Heading(NamedTuple):
 
 
 def outline(sanitized: str | None) -> list[Heading]:
-    """List the headings of the highest levels that a text uses; none unless there are several."""
+    """List the headings of the top three levels that a text uses. Return [] if there is only one heading."""
     all_headings = [
         (match[1], unescape(match[2]), text)
         for match in islice(_HEADING.finditer(str(sanitized or "")), _MAX_HEADINGS)
@@ -40,7 +41,7 @@ def outline(sanitized: str | None) -> list[Heading]:
 
 
 def table_of_contents(sanitized: str | None) -> Markup | None:
-    """Write the outline of a text as a list of links."""
+    """Render a text's outline as a list of links, or return None if it has fewer than two headings."""
     entries = [
         _ENTRY_HTML.format(
             depth, anchor, text if len(text) <= _MAX_HEADING_CHARS else f"{text[:_MAX_HEADING_CHARS]}…"

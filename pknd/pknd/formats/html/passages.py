@@ -1,4 +1,4 @@
-"""The words of clean HTML, and highlights on some of them.
+"""Highlighting of quoted passages in sanitized HTML, and extraction of the text that they are quoted from.
 
 `static/workplace/passages.js` reads the same words in the browser.
 """
@@ -22,19 +22,19 @@ from pknd.formats.capture.syntax.entities import unescape
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _TAG_NAME = re.compile(r"</?([a-zA-Z0-9]*)")
 _FOREIGN_ELEMENT = re.compile(r'<(?:button|form)\b|<\w+ class="(?:embed|missing-picture|diagram-source)"')
-"""Parts that are not the text's own. An embedded note may have fewer readers."""
+"""Elements that do not belong to the text itself. An embedded note may have fewer readers."""
 _VOID_ELEMENTS = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
 _INLINE_ELEMENTS = frozenset(
     "a abbr b bdi bdo cite code data del dfn em i ins kbd mark q s samp small span strike strong sub sup"  # noqa: SIM905
     " time tt u var wbr".split()
 )
 _SOFT_BREAK = "\t"
-"""Stands for a line feed within a block, which readers see as a space."""
+"""Substitute for a line feed within a block, which readers see as a space."""
 _LIST_ELEMENTS = frozenset({"ul", "ol", "li"})
 
 
 class _OpenElement(NamedTuple):
-    """An element that has begun at some part of the HTML."""
+    """Element that is not closed yet, with the index of its start tag among the parts of the HTML."""
 
     name: str
     part_index: int
@@ -43,9 +43,10 @@ class _OpenElement(NamedTuple):
 
 @value_class
 class HighlightedHtml:
-    """`parts` are pieces of HTML, and between them the names of the quotes whose threads stand there.
+    """HTML with highlighted passages, split where their comment threads belong.
 
-    `passage_texts` has the present words of each quote that was found.
+    `parts` has pieces of HTML, and between them the names of the quotes whose threads go there.
+    `passage_texts` has the current text of each quote that was found.
     """
 
     parts: tuple[Markup | tuple[str, ...], ...]
@@ -53,13 +54,16 @@ class HighlightedHtml:
 
 
 def text_of_html(sanitized: str) -> str:
-    """Read the words of clean HTML, with line feeds between blocks."""
+    """Extract the text of sanitized HTML, with line feeds between blocks."""
     parts = _TAG.split(sanitized)
     return "".join(part_text for _, part_text, _ in _walk_text_parts(parts, {}))
 
 
 def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> HighlightedHtml:
-    """Mark the passages of some quotes, and make room for their threads. The names must be safe in HTML."""
+    """Highlight quoted passages, and leave slots for their comment threads.
+
+    The keys of `quotes` must be safe in HTML.
+    """
     parts, end_indexes = _TAG.split(str(sanitized)), dict[int, int]()
     nodes = list(_walk_text_parts(parts, end_indexes))
     passages = QuotableText("".join(part_text for _, part_text, _ in nodes))
@@ -91,7 +95,10 @@ def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> Highligh
 def _walk_text_parts(
     parts: list[str], end_indexes: dict[int, int]
 ) -> Iterator[tuple[int, str, tuple[_OpenElement, ...]]]:
-    """Yield the parts that have words, with the elements around them. `end_indexes` gets their last parts."""
+    """Yield the index, text and enclosing elements of each part of the HTML that adds text.
+
+    `end_indexes` is filled with the index of each start tag's end tag.
+    """
     ancestors: tuple[_OpenElement, ...] = ()
     for index, part in enumerate(parts):
         is_foreign = bool(ancestors) and ancestors[-1].is_foreign
@@ -115,7 +122,7 @@ def _walk_text_parts(
 
 
 def _thread_container(ancestors: tuple[_OpenElement, ...]) -> _OpenElement | None:
-    """Choose the element beside which a thread stands: an item of a list, or else a whole block."""
+    """Choose the element beside which a comment thread is shown: a list item, or else a whole block."""
     container = next(iter(ancestors), None)
     for element in ancestors:
         if element.name not in _LIST_ELEMENTS:
@@ -125,7 +132,7 @@ def _thread_container(ancestors: tuple[_OpenElement, ...]) -> _OpenElement | Non
 
 
 def _highlight_spans(text: str, start: int, spans: list[tuple[Span, str]]) -> str:
-    """Highlight the parts of a text node that lie in some spans, which count no white space."""
+    """Wrap the parts of a text node that lie in `spans` in `<mark>`. The spans count no white space."""
     offsets = [offset for offset, char in enumerate(text) if not char.isspace()]
     ranges = [
         (

@@ -12,7 +12,11 @@ from markdown_it.rules_inline import StateInline, emphasis, html_inline, striket
 from pknd.formats.capture.syntax.elements import closed_elements, is_markup
 
 _ANGLE_BRACKET = re.compile(r"<(svg|math)\b.*?(?:</\1>|\Z)|<(?!/?[a-z]+:[a-z])", re.DOTALL)
-"""Drawings and formulas have many more elements, and Word writes some with a prefix, such as `<o:p>`."""
+"""A `<` that may not begin HTML, or a whole `<svg>` or `<math>` element, which is left alone.
+
+Drawings and formulas have many more elements. Word writes some with a prefix, such as `<o:p>`, and those do
+not match.
+"""
 _EAST_ASIAN_CHAR = re.compile(
     "[\u1100-\u11ff\u2e80-\ua4cf\uac00-\ud7ff\uf900-\ufaff\ufe30-\ufe6f\uff00-\uffee\U00020000-\U0003fffd]"
 )
@@ -50,7 +54,7 @@ def _parse_html_inline(state: StateInline, silent: bool) -> bool:
 
 
 def _parse_east_asian_emphasis(state: StateInline, silent: bool) -> bool:
-    """Let `*` and `~~` open and close beside punctuation, where a script puts no space behind that.
+    """Let `*` and `~~` open and close next to East Asian punctuation, which no space follows.
 
     The package mdit-py-cjk-friendly leaves out Korean, and patches the parser's classes.
     """

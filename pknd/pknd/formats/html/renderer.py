@@ -1,4 +1,4 @@
-"""Texts rendered by `pknd.formats.html.rendering`, a process that is ended when it takes too long."""
+"""Client of the process `pknd.formats.html.rendering`, which is killed if a text takes too long to render."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TIMEOUT_SECONDS = 3.0
 _CHARS_PER_TIMEOUT, _MAX_TIMEOUT_FACTOR = 50_000, 3
 """A longer text gets more time, so that a busy machine still shows a long manual."""
 _START_TIMEOUT_SECONDS = 30.0
-"""A busy machine takes seconds to load the libraries. That is not the fault of the text."""
+"""Extra time to start the process. A busy machine takes seconds to load the libraries, whatever the text."""
 _UNDRAWN_DIAGRAM = '<div class="diagram-source">'
 _RENDERING_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugins mmdr nh3 pygments"
 _RENDERING_FOLDERS = (
@@ -35,12 +35,12 @@ _RENDERING_FOLDERS = (
 
 
 class FallbackHtml(str):
-    """HTML that may have lacked only time, and must not be kept."""
+    """HTML that is not fully rendered, perhaps only for lack of time. It must not be cached."""
 
 
 @cache
 def renderer_fingerprint() -> tuple[str, int]:
-    """Tell this installation from any that may render or clean otherwise. The first call blocks."""
+    """Return a value that changes with the code that renders and sanitizes texts. The first call blocks."""
     files = [
         file for folder in _RENDERING_FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")
     ]
@@ -51,7 +51,7 @@ def renderer_fingerprint() -> tuple[str, int]:
 
 
 class Renderer:
-    """The process that renders. It begins with the first text, and again after one that took too long."""
+    """Renderer of texts as HTML, in a child process that starts on first use and again after a timeout."""
 
     def __init__(self, *, seconds: float = TIMEOUT_SECONDS, idle_seconds: float = math.inf) -> None:
         self._worker = Worker(
@@ -73,7 +73,7 @@ class Renderer:
         task_mark: str = "",
         slot: Slot[str] | None = None,
     ) -> str:
-        """Render a text of any format as HTML that is not clean yet."""
+        """Render a text of any format as HTML that is not sanitized yet."""
         if media_type == "text/markdown":
             return await self.render_markdown(text, title, task_mark=task_mark, slot=slot)
         if media_type == "text/html":
@@ -85,9 +85,9 @@ class Renderer:
     ) -> str:
         """Render a Markdown text, without a first heading that only repeats the title.
 
-        A text that takes too long is returned as it was written, in HTML that says so by its looks.
-        With `task_mark`, the value of each checkbox is that word, a dash and the number of its line.
-        Conflicts then have room for buttons. `slot` keeps the result, unless it lacked only time.
+        If that takes too long, return the source as a block of code. With `task_mark`, the value of each
+        checkbox is that mark, a dash and the number of its line. Conflicts then get placeholders for buttons.
+        `slot` caches the result, unless it is `FallbackHtml`.
         """
         if slot is not None and slot.value is not None:
             return slot.value

@@ -1,8 +1,9 @@
-"""Texts as HTML, rendered in a process of its own: `python -m pknd.formats.html.rendering`.
+"""Child process that renders Markdown as HTML: `python -m pknd.formats.html.rendering`.
 
 A note of ten kilobytes can keep a renderer busy for a minute, by chance or on purpose. So the daemon waits a
-limited time, ends the process, and shows the text as it was written. What comes out is not safe yet:
-`pknd.formats.html.sanitizer` cleans it. A message is a length (4 bytes, big-endian) and so many bytes.
+limited time, ends the process, and shows the text as it was written. The HTML is not safe until
+`pknd.formats.html.sanitizer` has cleaned it. A request is a JSON list of the text, its title and the task
+mark.
 """
 
 from __future__ import annotations
@@ -56,13 +57,13 @@ _MAX_CODE_CHARS = 100_000
 _MAX_FORMULA_CHARS = 2_000
 _TAIL_SEARCH_CHARS = 300
 _MAX_NESTING = 120
-"""Two for each level of a list. The parser drops all that follows a deeper place."""
+"""Limit on nested tokens, two for each level of a list. The parser drops all text after a deeper one."""
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _HIGHLIGHT = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _EMOJI_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
-"""Of emoji. In `1:100:2` and `std::link::a` there are none."""
+"""Short names of emoji, such as `:tada:`. Nothing in `1:100:2` or `std::link::a` matches."""
 _ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
 _TRAILING_SIZE = re.compile(rf"\|{_WIKI_SIZE.pattern}$")
 _GENERIC_ALT_TEXTS = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
@@ -70,9 +71,9 @@ _FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
 _MULTILINE_ENVIRONMENT = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
 )
-"""Environments of several lines, of which latex2mathml makes no table."""
+"""Start or end of a LaTeX environment with several lines, of which latex2mathml makes no table."""
 _LATEX_LINE_SPACING = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
-"""The space below a line, which it would show as text."""
+"""LaTeX's extra space below a line, such as `[2pt]`, which latex2mathml would show as text."""
 _TRAILING_ATTRIBUTES = re.compile(
     r"(?:(?:^|\n)[ \t]*|(?P<space> +))"
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
@@ -82,7 +83,7 @@ _CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE_CLASS_PREFIX)
 
 
 def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
-    """Render a Markdown text; its links are as they were written."""
+    """Render a Markdown text as HTML that is not sanitized yet, and whose links are not resolved."""
     source = with_plain_destinations(text.removeprefix("\ufeff"))
     # The plugin for admonitions reads past a last line that has only the mark of a quotation.
     tokens = _MARKDOWN.parse(
@@ -115,7 +116,7 @@ def _answer_request(request: bytes) -> bytes:
     try:
         answer = markdown_html(text, title, task_mark)
     except Exception:
-        # A text that a library stumbles over is still a text.
+        # If a library fails on a text, show its source.
         answer = render_verbatim(text, task_mark)
     return answer.encode("utf-8", "replace")
 
@@ -153,7 +154,7 @@ def _render_image(
 
 
 def _parse_wiki_link(state: StateInline, silent: bool) -> bool:
-    """`[[Name]]`, `[[Name|label]]` and `![[picture.png]]`, as programs for notes write them."""
+    """Read `[[Name]]`, `[[Name|label]]` and `![[picture.png]]`, as note-taking programs write them."""
     match = WIKI_LINK.match(state.src, state.pos)
     if match is None or LINK_DESTINATION.match(state.src, match.end()):
         return False
@@ -258,7 +259,7 @@ def _apply_explicit_anchors(state: StateCore) -> None:
 
 
 def _add_heading_anchors(state: StateCore) -> None:
-    """Name headings by their words. Equal ones are numbered."""
+    """Give each heading without an id one that is made from its text. Equal ids are numbered."""
     seen = Counter[str]()
     for start, text in pairwise(state.tokens):
         if start.type == "heading_open" and "id" not in start.attrs:
@@ -307,7 +308,7 @@ def _add_captions(state: StateCore) -> None:
 
 
 def _is_meaningful_alt(word: str, source: str) -> bool:
-    """Tell a writer's word from those that programs fill in: a file's name, "IMG_0042" or "Untitled"."""
+    """Tell whether a person chose a one-word alt text, unlike a file's name, "IMG_0042" or "Untitled"."""
     is_generated = word.casefold() in _GENERIC_ALT_TEXTS or f"/{word}." in f"/{unquote(source)}"
     return word.isalpha() and not word[0].islower() and not is_generated
 
@@ -328,7 +329,7 @@ def _render_block_formula(
 
 
 def _render_formula(content: str, options: dict[str, Any]) -> str:
-    """A formula as MathML, which browsers draw by themselves; as it was written where it cannot be read."""
+    """Convert a LaTeX formula to MathML, which browsers draw. If that fails, return its source as code."""
     # Few texts have a formula, and the first page of a morning waits for this process.
     from latex2mathml.converter import convert
 

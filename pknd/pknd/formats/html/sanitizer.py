@@ -1,6 +1,7 @@
-"""Foreign HTML made safe for the web interface.
+"""Sanitizer that makes untrusted HTML safe for the web interface.
 
-Nothing of it runs, imitates the interface, or is loaded from the web. Only items and diagrams are pictures.
+Nothing in the result runs, imitates the interface, or is loaded from the web. Only items and diagrams are
+shown as pictures.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ from pknd.formats.html.anchors import anchor_of_link, normalise_anchor
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 
 LinkResolver = Callable[[str], "str | None"]
-"""The address of the item that a link in the text means; None where it means none."""
+"""Function that returns the URL of the item that a link refers to, or None if there is no such item."""
 
 CODE_CLASS_PREFIX = "hl-"
-"""Beginning of the classes that colour code."""
+"""Prefix of the CSS classes for syntax highlighting."""
 _ALLOWED_CLASS_PREFIXES = (CODE_CLASS_PREFIX, "callout", "diagram")
 _ID_PREFIX = "text-"
-"""Of ids in texts, so that none is one of the web interface's own."""
+"""Prefix of the ids in texts, so that none clashes with an id of the web interface."""
 WIDE_CLASS = "wide"
 _MATH_TAGS = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",
@@ -54,7 +55,7 @@ _ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
     "mtable": {"columnalign"},
 }
 _PLAYER_ATTRIBUTES = {"controls": "", "preload": "none"}
-"""Reading a note fetches no film."""
+"""Attributes of audio and video players. They load nothing while a note is only read."""
 _FORCED_ATTRIBUTES = {
     "input": {"disabled": "", "aria-label": "Done"},
     "img": {"loading": "lazy"},
@@ -76,10 +77,11 @@ def read_text_style_sheet() -> bytes:
 def sanitize_html(
     rendered: str, resolve_link: LinkResolver, resolve_media: LinkResolver | None = None
 ) -> Markup:
-    """Clean some HTML.
+    """Sanitize rendered HTML, and point its links and pictures at items.
 
-    `resolve_link` tells where its links lead, and `resolve_media` where its pictures and recordings
-    lie, unless that is `/content` below the item."""
+    `resolve_link` gives the URL of a link's item. `resolve_media` gives the URL of a picture or recording,
+    which by default is `/content` below its item's URL.
+    """
 
     def filter_attribute(tag: str, name: str, value: str) -> str | None:
         if name == "href":

@@ -1,6 +1,7 @@
-"""Tasks of a Markdown text: buttons for them, and the text after a tick.
+"""Buttons for the task checkboxes of a Markdown text, and the edit that ticks a task.
 
-A task is named by its line's words and its place among equal lines. So a tick finds it after other edits.
+A task's name consists of a hash of its text and its position among equal lines. So the task is still found
+after other edits.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _BUTTON = Markup(
 
 @value_class
 class _TaskLine:
-    """A line that looks like a task. `box_offset` is the place of the letter in its box."""
+    """Line that looks like a task. `box_offset` points to the character between its square brackets."""
 
     line: int
     box_offset: int
@@ -35,7 +36,7 @@ class _TaskLine:
 
 
 def add_task_buttons(sanitized: Markup, text: str, task_mark: str) -> Markup:
-    """Turn the checkboxes that were rendered with `tasks=task_mark` into buttons of the form "tasks"."""
+    """Turn the checkboxes that were rendered with `task_mark` into buttons of the form "tasks"."""
     if task_mark not in sanitized:
         return sanitized
     by_line = {task.line: (name, task) for name, task in _tasks_by_name(text).items()}
@@ -51,7 +52,10 @@ def add_task_buttons(sanitized: Markup, text: str, task_mark: str) -> Markup:
 
 
 def set_task_done(text: str, name: str, *, done: bool) -> str | None:
-    """Tick a task or open it again, in a text with its hidden comments. None: the task is gone."""
+    """Return the text with a task ticked or unticked, or None if the task no longer exists.
+
+    `text` includes its hidden comments.
+    """
     if (task := _tasks_by_name(without_comments(text, _MARKDOWN)).get(name)) is None:
         return None
     offset = task.box_offset

@@ -1,4 +1,4 @@
-"""Body of an HTTP answer, unpacked and read up to a limit."""
+"""Reading and decompression of an HTTP response's body, up to a size limit."""
 
 from __future__ import annotations
 
@@ -10,24 +10,27 @@ from pknd.formats.http_client.ranges import BodySink, body_version_of, check_res
 
 _CHUNK_BYTES = 64 * 1024
 ACCEPTED_ENCODING = "gzip"
-"""The encoding that we ask for. Servers call it by several names, and some send it unasked."""
+"""Compression that the client asks for. Servers call it by several names, and some send it unasked."""
 _SUPPORTED_ENCODINGS = frozenset({ACCEPTED_ENCODING, "x-gzip", "deflate"})
 _UNSUPPORTED_ENCODINGS = frozenset({"br", "zstd", "compress", "x-compress"})
-"""Other names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them."""
+"""Compressions that pkn cannot read.
+
+Unknown names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them.
+"""
 
 
 class TooLong(Exception):
-    """The body is longer than the limit."""
+    """Error for a body that is longer than the limit."""
 
 
 class BadBody(Exception):
-    """The body is packed in an unknown or broken way."""
+    """Error for a body whose compression is unsupported or damaged."""
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Read a body of at most so many bytes, counted after unpacking; the session must not unpack it.
+    """Read and decompress a body of at most `max_bytes` decompressed bytes.
 
-    Memory stays within the limit: no more is unpacked than there is room for.
+    The session must not decompress it. Memory stays within the limit, since decompression stops there.
 
     Raises:
         TooLong, BadBody, aiohttp.ClientError
@@ -59,13 +62,15 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
 
 
 def _window_bits(encoding: str, first_byte: int) -> int:
-    """Tell zlib which frame to expect. Some servers send "deflate" without any."""
+    """Return zlib's `wbits` for a compressed body. Some servers send "deflate" without a header."""
     has_header = encoding != "deflate" or first_byte == 0x1F or first_byte & 0x0F == zlib.DEFLATED
     return 32 + zlib.MAX_WBITS if has_header else -zlib.MAX_WBITS
 
 
 async def stream_body(response: aiohttp.ClientResponse, max_bytes: int, sink: BodySink) -> None:
-    """Pass on a body of at most so many bytes, or its rest. It was asked for unpacked.
+    """Write a body of at most `max_bytes`, or the rest of a resumed one, to `sink`.
+
+    The request must have asked for it uncompressed.
 
     Raises:
         TooLong, BadBody, OtherVersion, aiohttp.ClientError

@@ -31,17 +31,17 @@ _PERMANENT_REDIRECTS = frozenset({301, 308})
 _CONNECT_TIMEOUT_SECONDS = 10
 _READ_TIMEOUT_SECONDS = 15
 _DNS_TIMEOUT_SECONDS = 2
-"""Behind a proxy, the local DNS server may never answer for public names."""
+"""Time limit of a DNS lookup. Behind a proxy, the local DNS server may never answer for public names."""
 _MAX_HEADER_BYTES = 128 * 1024
 """Longest header. Large sites send security policies of tens of kilobytes."""
 _MAX_STORED_HEADER_CHARS = 1024
 _SUCCESS_STATUSES = frozenset({200, 203})
-"""A proxy that has changed an answer says 203."""
+"""Statuses of a response with content. A proxy that has changed a response sends 203."""
 
 
 @value_class
 class FetchLimits:
-    """Limits of one fetch: bytes after unpacking, seconds for everything together, and redirects."""
+    """Limits of one fetch: bytes after decompression, total seconds, and number of redirects."""
 
     max_bytes: int = 5 * 1024 * 1024
     seconds: float = 30
@@ -50,7 +50,7 @@ class FetchLimits:
 
 @value_class
 class Validators:
-    """Marks of the version that an answer had. With them the next fetch gets only what is new."""
+    """Cache validators of a response. A fetch that sends them gets a body only if it has changed."""
 
     etag: str | None = None
     last_modified: str | None = None
@@ -58,13 +58,14 @@ class Validators:
 
 @value_class
 class FetchResult:
-    """Answer of a web server.
+    """Result of fetching a web address.
 
-    `address` is where the redirects led; `moved_to` the address to use from now on, if the server named one.
-    `place` is the farthest network that was used: addresses in the answer lead no nearer than that.
-    `is_private`: a server outside the internet took part.
-    `data` is None where nothing is new since `Validators`.
-    `charset` is what the server says; `decode_html` copes with a wrong one.
+    `address` is where the redirects led. `moved_to` is the address to use from now on, if the server named
+    one. `place` is the most public network that was used, and addresses in the response may lead to no more
+    private one. `is_private` is true if a server outside the internet took part.
+
+    `data` is None if nothing has changed since the `Validators` that were sent. `charset` is what the server
+    says, and `decode_html` copes with a wrong one.
     """
 
     address: str
@@ -82,10 +83,10 @@ _NO_VALIDATORS = Validators()
 
 
 class HttpClient:
-    """Fetches web addresses; it has no state, so one serves the whole daemon.
+    """Client that fetches web addresses. It has no state, so one instance serves the whole daemon.
 
-    `proxy` and `intranet` return the settings of these names.
-    `resolver` and `place_of` are for tests, which reach nothing but their own machine.
+    `proxy` and `intranet` return the settings of these names. `resolver` and `place_of` are for tests, which
+    reach nothing but their own machine.
     """
 
     def __init__(
@@ -114,11 +115,14 @@ class HttpClient:
         sink: BodySink | None = None,
         login: str | None = None,
     ) -> FetchResult:
-        """Fetch an address that the user typed, or one that was found in a web page or feed of `found_in`.
+        """Fetch a web address, following redirects.
 
-        `types`: the media types that are read; None for all. `sink` gets the body in place of the answer.
-        If it has a part of the body, only the rest is asked for.
-        `login` is an address whose password goes with each request to its own origin.
+        `found_in` is the network of the web page or feed that named the address. Its default suits an address
+        that the user typed. `types` are the accepted media types, or None for all. `login` is an address
+        whose password goes with each request to its own origin.
+
+        With a `sink`, the body goes there instead of into the result. If the sink already has a part of the
+        body, only the rest is requested.
 
         Raises:
             FetchError: there is no usable answer.
@@ -156,7 +160,7 @@ class HttpClient:
         sink: BodySink | None,
         login: str | None,
     ) -> FetchResult:
-        """Follow redirects to an answer."""
+        """Request a URL, follow its redirects, and read the final response."""
         moved_to: URL | None = None
         is_permanent = True
         try:
@@ -287,5 +291,5 @@ async def _read_response(
 
 
 def _safe_header_value(value: str | None) -> str | None:
-    """Drop a header's value that could not be stored, shown or sent back as it came."""
+    """Return a header's value, or None if it cannot be stored, shown or sent back unchanged."""
     return value if value and value.isprintable() and len(value) <= _MAX_STORED_HEADER_CHARS else None

@@ -1,4 +1,4 @@
-"""Failure of a fetch, in words for the user and with facts for the caller."""
+"""Errors of a fetch, with a message for the user and details for the caller."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
 
 PRIVATE_ADDRESS_CODE = "private-address"
-"""Code of an address of the internet that leads into a private network."""
+"""Error code for an internet address that leads into a private network."""
 _MAX_RETRY_SECONDS = 30 * 24 * 3600
-"""A server that asks for a longer pause has the wrong date."""
+"""Limit on `Retry-After`. A server that asks for a longer wait has the wrong date."""
 
 
 class FetchError(DomainError):
-    """An address that gave no usable answer.
+    """Error for a web address that gave no usable response.
 
-    `status` is the HTTP status, None where there was no answer. `retry_after`: seconds that the server asks
-    for before the next try. `is_private`: the address led outside the internet.
+    `status` is the HTTP status, or None if there was no response. `retry_after` is the number of seconds that
+    the server asks to wait. `is_private` is true if the address led outside the internet.
     """
 
     def __init__(
@@ -42,7 +42,7 @@ class FetchError(DomainError):
 
 
 def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
-    """Describe an answer with a status that brings no content."""
+    """Build the error for a response whose HTTP status brings no content."""
     if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
         return FetchError(
             ErrorCode.UNREACHABLE,
@@ -61,7 +61,7 @@ def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchErr
 
 
 def connection_error(host: str, error: Exception) -> FetchError:
-    """Describe a connection that failed."""
+    """Build the error for a connection that failed."""
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return FetchError(ErrorCode.UNREACHABLE, f"the name {host} was not found", "check the address")
     if isinstance(error, aiohttp.ClientHttpProxyError):
@@ -84,7 +84,7 @@ def connection_error(host: str, error: Exception) -> FetchError:
 
 
 def _parse_retry_after(value: str, date: str) -> int | None:
-    """Read seconds, or a date that counts from the date of the same answer."""
+    """Convert `Retry-After` to seconds. A date in it counts from the response's `Date` header."""
     if value.strip().isascii() and value.strip().isdigit():
         return min(int(value.strip()[:9]), _MAX_RETRY_SECONDS)
     try:

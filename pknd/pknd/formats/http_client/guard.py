@@ -13,7 +13,7 @@ from pknd.formats.http_client.failures import PRIVATE_ADDRESS_CODE, FetchError
 
 
 class NetworkGuard:
-    """Guard of one fetch. It checks each IP address just before the connection."""
+    """Guard of one fetch against being led into a private network. It checks each IP before connecting."""
 
     def __init__(
         self, place_of: Callable[[str], NetworkScope], found_in: NetworkScope, intranet: tuple[str, ...]
@@ -27,7 +27,7 @@ class NetworkGuard:
         self.refusal: FetchError | None = None
 
     def begin_request(self, url: URL) -> None:
-        """Begin a request. After the internet nothing nearer may follow."""
+        """Set the networks that the next request may enter. After the internet, no private one may follow."""
         self._host, self.refusal = url.host or "", None
         self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
         if scope_of_host(self._host, self._intranet) is NetworkScope.INTERNET:
@@ -36,7 +36,7 @@ class NetworkGuard:
             self._most_private_allowed = min(self._source_place, limit)
 
     def enter_network(self, place: NetworkScope) -> None:
-        """Note the network of the request's server.
+        """Record the network of the request's server, and check that it is not more private than allowed.
 
         Raises:
             FetchError: it is too near.
@@ -53,7 +53,7 @@ class NetworkGuard:
         self.used_places.append(place)
 
     def open_socket(self, info: AddrInfoType) -> socket.socket:
-        """Make the socket for an address that is about to be connected to."""
+        """Check an IP address and create the socket for it. This is aiohttp's socket factory."""
         family, kind, protocol, _, address = info
         try:
             self.enter_network(self._place_of(address[0]))

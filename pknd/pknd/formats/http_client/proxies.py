@@ -1,4 +1,4 @@
-"""The proxy that the setting or the system names."""
+"""Choice of the HTTP proxy for an address, from pkn's setting or the system's."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def proxy_for(url: URL, setting: str) -> URL | None:
 
 
 def bypasses_proxy(url: URL) -> bool:
-    """Tell whether `no_proxy` or the system's settings except an address; blocking."""
+    """Tell whether `no_proxy` or the system's settings exempt an address from the proxy. The call blocks."""
     return bool(proxy_bypass(url.host_port_subcomponent or ""))
 
 

@@ -1,4 +1,4 @@
-"""The part of a body that has been received, from which a broken download goes on (RFC 9110, 14)."""
+"""Resumption of interrupted downloads with range requests (RFC 9110, 14)."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class BodySink(Protocol):
 
 
 class OtherVersion(Exception):
-    """The server has sent a range that does not continue the received bytes."""
+    """Error for a range from the server that does not continue the bytes received so far."""
 
 
 def range_headers(sink: BodySink) -> dict[str, str]:
@@ -43,7 +43,7 @@ def range_headers(sink: BodySink) -> dict[str, str]:
 
 
 def body_version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion | None:
-    """Name the version of a whole body. Return None if its parts could not be told from another's."""
+    """Return the version of a complete body, or None without a usable validator and size to resume by."""
     etag = headers.get("ETag", "")
     validator = etag if etag and not etag.startswith("W/") else headers.get("Last-Modified", "")
     is_safe = validator.isascii() and validator.isprintable() and len(validator) <= _MAX_VALIDATOR_CHARS
@@ -51,7 +51,7 @@ def body_version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion
 
 
 def check_resumed_range(headers: Mapping[str, str], sink: BodySink) -> None:
-    """Check that a range is the rest of the sink's version. Some servers ignore `If-Range`.
+    """Check that a partial response continues the bytes in the sink. Some servers ignore `If-Range`.
 
     Raises:
         OtherVersion: it is not.

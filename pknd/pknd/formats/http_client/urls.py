@@ -1,4 +1,4 @@
-"""Web addresses, read without changing their escapes: a signed address is valid only as it was written."""
+"""Parsing of web addresses that keeps their escapes, since a signed address is valid only as written."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _LONE_PERCENT = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
 def parse_web_address(address: str) -> URL:
-    """Read an address with http or https.
+    """Parse an http or https address.
 
     Raises:
         FetchError: it is none.
@@ -27,7 +27,7 @@ def parse_web_address(address: str) -> URL:
 
 
 def redirect_target(url: URL, location: str) -> URL:
-    """Read the `Location` of an answer from `url`.
+    """Resolve the `Location` header of a redirect from `url`.
 
     Raises:
         FetchError: it is no web address.
@@ -40,7 +40,7 @@ def redirect_target(url: URL, location: str) -> URL:
 
 
 def with_login(url: URL, source: str | None) -> URL:
-    """Give an address the user name and password in `source`, if scheme, host and port are the same."""
+    """Add the user name and password of the address `source` to a URL with the same scheme, host and port."""
     source_url = parse_web_address(source) if source else url
     login, at_sign, _ = source_url.raw_authority.rpartition("@")
     if (

@@ -1,1 +1,1 @@
-"""Pinned models from Hugging Face."""
+"""Download and reading of models from Hugging Face, each pinned to one revision."""

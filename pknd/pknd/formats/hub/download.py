@@ -1,4 +1,4 @@
-"""The daemon's side of the process that downloads a published model. All methods block."""
+"""Client of the child process that downloads a published model. All methods block."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from pknd.base.worker import Pipes, Worker, WorkerFailed
 
 CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE = "config.json", "tokenizer.json", "model.safetensors"
 FAILED, PROGRESS = b"F", b"P"
-"""Messages of the child processes: a sentence for the user, and the bytes that have arrived."""
+"""Kinds of message from the child processes: an error for the user, and a count of received bytes."""
 _DOWNLOAD_TIMEOUT_SECONDS = 12 * 3600.0
-"""The client itself gives up on a silent server."""
+"""Generous limit for a whole download. Hugging Face's client itself gives up on a silent server."""
 _MAX_MESSAGE_BYTES = 1000
 
 
@@ -55,7 +55,7 @@ class ModelDownload:
         )
 
     def fetch_model(self, model: PublishedModel) -> Path:
-        """Return the folder with the checked model, or raise `ModelError`."""
+        """Download a model unless it is cached, verify it and return its folder, or raise `ModelError`."""
         try:
             return Path(os.fsdecode(self.worker.ask(json.dumps(asdict(model)).encode(), self._on_message)))
         except WorkerFailed as error:

@@ -19,7 +19,7 @@ from pknd.formats.hub.download import CONFIG_FILE, FAILED, PROGRESS, ModelError,
 
 
 def _choose_proxies() -> str | None:
-    """Leave only HTTP proxies in the environment. Return why nothing may be downloaded, if that is so.
+    """Leave only HTTP proxies in the environment. Return the problem that forbids a download, or None.
 
     The client refuses to start beside a SOCKS address, even one that it would not use.
     """
@@ -42,7 +42,7 @@ def _choose_proxies() -> str | None:
 
 
 def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
-    """Return the model's folder. Files that are there and sound cause no request."""
+    """Download a model and return its folder. Cached files with the right hash cause no request."""
 
     class Progress(tqdm):  # type: ignore[misc]
         def update(self, n: float = 1) -> None:

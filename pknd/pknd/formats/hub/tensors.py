@@ -20,7 +20,7 @@ _MAX_HEADER_BYTES = 1024 * 1024
 
 
 class TensorFile:
-    """An open file of weights. Rows are read on demand, which keeps a vocabulary out of memory."""
+    """Open file of model weights. Rows are read on demand, so the word embeddings need not be in memory."""
 
     def __init__(self, path: Path, prefix: str) -> None:
         self._file = path.open("rb", buffering=0)

@@ -1,4 +1,4 @@
-"""Readable text of a web page: only for `pknd.formats.media.process`, which confines it."""
+"""Extraction of a web page's readable text. Only the sandboxed `pknd.formats.media.process` may use it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_to_html
 
 _MIN_PROSE_CHARS = 20
-"""A shorter run of text may stand in a menu as well as in the article."""
+"""Shortest run of text that counts as prose. A shorter one may also occur in a menu."""
 _CORE_SHARE = 0.8
 """The innermost element with this share of the text is the article."""
 _TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
@@ -30,7 +30,7 @@ _BOILERPLATE = re.compile(
 
 
 def read_article(data: bytes, address: str) -> bytes:
-    """Read the title of a web page in UTF-8, and its text as Markdown without menus, banners and comments."""
+    """Extract the title and the Markdown text of a UTF-8 web page, without menus, banners and comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     document = lxml.html.document_fromstring(data, parser=parser)
     # The title for previews mostly lacks the name of the site.
@@ -87,7 +87,7 @@ def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
 
 
 def _prune(document: Element, weights: Counter[Element]) -> None:
-    """Drop the elements without prose: all beside the article, and those within it that are menus or such."""
+    """Drop elements without prose: all outside the article, and menus and the like inside it."""
     core, threshold = document, _CORE_SHARE * weights[document]
     while core.tag != "article" and (inner := [child for child in core if weights[child] > threshold]):
         if inner[0].tag in _TEXT_BLOCKS:

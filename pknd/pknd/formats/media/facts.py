@@ -1,4 +1,4 @@
-"""Facts that a picture, a recording, a film or a document states about itself."""
+"""Metadata and text of a picture, recording, video or document, and their encoding between processes."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ PICTURE_TYPES = {
     ".bmp": "image/bmp",
     ".svg": "image/svg+xml",
 }
-"""The pictures in documents that browsers show."""
+"""Media type by suffix, for the picture formats in documents that browsers can show."""
 SIZE_HEADER = struct.Struct(">II")
-"""The width and the height before a picture's pixels."""
+"""Binary header with the width and height that precedes a picture's pixels."""
 
 
 class HiddenContent(StrEnum):
-    """Part of a document that its program does not show."""
+    """A kind of content that a document contains but its program does not display."""
 
     SHEETS = "hidden sheets"
     ROWS = "hidden rows"
@@ -39,10 +39,15 @@ class HiddenContent(StrEnum):
 
 @value_class
 class Facts:
-    """`width` and `height` in pixels, as it is shown; `text` is all that can be read in it; `cover`: a
-    recording has a picture. `dated` in ms since 1970. `html` is a document's layout, if that was asked for;
-    it is not clean, and shows each of the `pictures` by its number. It lacks the `lost_words`, and has
-    a remark in the place of so many `lost_pictures`."""
+    """Metadata and text that were extracted from a media file or document.
+
+    `width` and `height` are in pixels, as displayed. `text` is all readable text. `cover` tells whether a
+    recording has cover art. `dated` is the document's date in ms since 1970.
+
+    `html` is a document's layout, if that was requested. It is not sanitized, and refers to each of the
+    `pictures` by its index. `lost_words` are words that the layout lacks. `lost_pictures` counts the pictures
+    that were replaced by a notice.
+    """
 
     title: str = ""
     width: int | None = None
@@ -62,7 +67,10 @@ class Facts:
     """The numbers of the pictures that a shape may cover, from 1."""
 
     def choose_title(self, file_name: str) -> str:
-        """Choose a file's title. One that was made from an older file may still state that one's."""
+        """Return the stated title, or the text's first line if that matches the file name.
+
+        A file that was made from an older file may still state the older file's title.
+        """
         first_line = " ".join(self.text[:200].partition("\n")[0].split())
         line_letters, name_letters = (
             [*filter(str.isalnum, text.casefold())] for text in (first_line, file_name.rpartition(".")[0])
@@ -71,7 +79,7 @@ class Facts:
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """Warn the user of the parts that anybody with the file can uncover."""
+        """Warnings about hidden content that anybody who has the file can uncover."""
         if not self.hidden:
             return covered_picture_warnings(self.covered)
         return (
@@ -82,6 +90,7 @@ class Facts:
 
 
 def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a warning that pkn shows the parts of these pictures that a shape may cover."""
     if not picture_numbers:
         return ()
     pictures = f"picture{'s' * (len(picture_numbers) > 1)} {', '.join(picture_numbers)}"
@@ -96,7 +105,7 @@ def encode_facts(facts: Facts) -> bytes:
 
 
 def decode_facts(data: bytes) -> Facts:
-    """Read facts that a process sent, which a damaged file may have taken over.
+    """Decode and validate the reader process's reply, since a malicious file may control that process.
 
     Raises:
         ValueError: they are none.

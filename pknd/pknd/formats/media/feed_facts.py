@@ -1,4 +1,4 @@
-"""Content of a feed, a list of feeds or a web page, as the process that reads them reports it."""
+"""Parsed feeds and feed lists, and their encoding between the reader process and the daemon."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pkn_protocol.values import value_class
 MAX_ENTRIES = 100
 """Newest entries that are read of a feed. Some sites list all that they ever published."""
 MAX_EPISODES = 500
-"""The same for a podcast, whose old episodes are often listed nowhere else."""
+"""Newest entries that are read of a podcast, whose old episodes are often listed nowhere else."""
 MAX_TEXT_CHARS = 256 * 1024
 """Longest text of an entry; a book in a feed is cut."""
 MAX_ENCLOSURES = 16
@@ -23,7 +23,7 @@ _NUMBER_LIMIT = 2**48
 
 @value_class
 class Enclosure:
-    """Recording, film or file of an entry; `size` in bytes is what the feed claims, 0 where it says none."""
+    """A file attached to a feed entry. `size` is in bytes as the feed claims it, or 0 if unknown."""
 
     url: str
     media_type: str
@@ -32,8 +32,11 @@ class Enclosure:
 
 @value_class
 class FeedEntry:
-    """Entry of a feed. `id` is what the feed calls it, else its address, else empty. `text` is Markdown.
-    `time`: when it was published, in ms since 1970."""
+    """An entry of a feed.
+
+    `id` is the feed's id for it, else its address, else empty. `text` is Markdown. `time` is the time of
+    publication in ms since 1970.
+    """
 
     id: str
     url: str
@@ -50,8 +53,10 @@ class FeedEntry:
 
 @value_class
 class FeedFacts:
-    """A feed with its newest entries, newest first. For HTML, `feeds` are the addresses of its feeds, and
-    `is_feed` is false."""
+    """A parsed feed with its newest entries, newest first.
+
+    For a web page, `is_feed` is false and `feeds` has the addresses of the feeds that it links to.
+    """
 
     is_feed: bool
     title: str = ""
@@ -65,7 +70,7 @@ class FeedFacts:
 
 @value_class
 class ListedFeed:
-    """Feed in an OPML file; `tags` are the folders that it lies in."""
+    """A feed in an OPML file. `tags` are its folders and categories."""
 
     url: str
     title: str = ""
@@ -77,7 +82,7 @@ def encode_feed(facts: FeedFacts) -> bytes:
 
 
 def decode_feed(data: bytes) -> FeedFacts:
-    """Read a feed that the process sent, which a damaged file may have taken over.
+    """Decode and validate a feed from the reader process, which a malicious file may control.
 
     Raises:
         ValueError: it is none.
@@ -99,7 +104,7 @@ def encode_feed_list(feeds: list[ListedFeed]) -> bytes:
 
 
 def decode_feed_list(data: bytes) -> list[ListedFeed]:
-    """Read a list of feeds that the process sent.
+    """Decode and validate a list of feeds from the reader process.
 
     Raises:
         ValueError: it is none.

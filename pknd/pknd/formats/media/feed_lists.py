@@ -1,4 +1,4 @@
-"""Lists of feeds (OPML): only for `media.process`, which confines it.
+"""Parser of feed lists (OPML). It runs only in the sandboxed `media.process`.
 
 Many programs write `&`, `<` and quotes into attributes as they are. A parser of XML gives up on such a file,
 and one that recovers loses the address behind the fault. So the file is split at its outlines.
@@ -22,7 +22,7 @@ _FEED_SCHEME = re.compile(r"^(?:feed|itpc|pcast|podcast):(?://)?(https?://)?", r
 
 
 def parse_opml(data: bytes) -> bytes:
-    """Read the feeds of an OPML file; no bytes if it is none."""
+    """Return the encoded list of an OPML file's feeds, or empty bytes if the data is not OPML."""
     head, *tags = _OUTLINE.split(_COMMENT.sub("", data.decode()))
     if not tags and "<opml" not in head.lower():
         return b""

@@ -1,4 +1,4 @@
-"""Reader of feeds, which are parsed by a process that can do nothing else."""
+"""Reader of feeds, which has them parsed in a sandboxed process."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pknd.formats.media.reader import MediaReader
 
 
 class FeedReader:
-    """Both readings block for up to 25 seconds, so they are for a thread."""
+    """Client of the process that parses feeds. A read blocks for up to 25 seconds, so call it in a thread."""
 
     def __init__(self) -> None:
         self._reader = MediaReader("feeds")
@@ -17,8 +17,10 @@ class FeedReader:
     def read_feed(
         self, data: bytes, address: str, media_type: str, charset: str | None = None
     ) -> FeedFacts | None:
-        """Read a feed or a web page that names feeds; None where neither can be read. `charset` is what the
-        server says."""
+        """Parse a feed, or a web page that links to feeds. Return None if that fails.
+
+        `charset` is the encoding that the server declared.
+        """
         request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
         answer = self._send_request(request, decode_html(data, charset).encode("utf-8", "replace"))
         try:
@@ -27,7 +29,7 @@ class FeedReader:
             return None
 
     def read_opml(self, data: bytes) -> list[ListedFeed] | None:
-        """Read an OPML file; None where it is none."""
+        """Return the feeds of an OPML file, or None if the data is not OPML."""
         answer = self._send_request({"do": "list"}, decode_html(data, None).encode("utf-8", "replace"))
         try:
             return decode_feed_list(answer) if answer else None

@@ -1,4 +1,4 @@
-"""Cleaning of the HTML in feeds: only for `pknd.formats.media.process`, which confines it."""
+"""Conversion of the HTML in feeds to Markdown or text. It runs only in the sandboxed `media.process`."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def _media_to_link(element: Element) -> None:
     label, source = (element.get("alt") or "").strip() or _MEDIA_LABELS[element.tag], element.get("src")
     element.tag = "span"
     if source:
-        # Within a link, the words stand for the picture.
+        # Within a link, the label replaces the picture.
         is_linked = next(element.iterancestors("a"), None) is not None
         link = element.makeelement("span" if is_linked else "a", href=source)
         element.text, link.text, link.tail = " ", label, " "
@@ -73,7 +73,7 @@ def _media_to_link(element: Element) -> None:
 
 
 def text_to_html(text: str) -> str:
-    """Write a plain text as HTML, with its paragraphs and lines."""
+    """Convert plain text to HTML, keeping its paragraphs and line breaks."""
     parts = re.split(r"\n\s*\n", html.escape(text))
     return "".join(f"<p>{part}</p>" for part in parts).replace("\n", "<br>")
 
@@ -95,7 +95,7 @@ def to_single_line(text: str) -> str:
 
 
 def absolute_url(reference: object, base: str) -> str:
-    """Resolve a web address; empty if it is none."""
+    """Resolve a reference against `base`. Return "" unless the result is an HTTP(S) URL within the limit."""
     with suppress(ValueError):
         url = urljoin(base, str(reference).strip()) if reference else ""
         if url.startswith(("http://", "https://")) and len(url) <= MAX_URL_CHARS:

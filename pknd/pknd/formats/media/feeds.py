@@ -1,4 +1,4 @@
-"""Feeds and web pages that name feeds: only for `media.process`, which confines it."""
+"""Parser of RSS, Atom and JSON feeds, and finder of feed links. It runs only in the sandboxed process."""
 
 from __future__ import annotations
 
@@ -48,20 +48,20 @@ _TIME_OF_DAY = re.compile(
 _UNAMBIGUOUS_DATE = re.compile(
     r"\d{4}(?:-\d\d)?$|.*\b(?:jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec)", re.IGNORECASE
 )
-"""Forms that only feedparser reads, and in which it cannot mix up day and month."""
+"""Date formats that only feedparser reads, and in which it cannot mix up day and month."""
 _FEED_TYPES = ("application/rss+xml", "application/atom+xml", "application/feed+json", "application/json")
 _FEED_ROOT_TAG = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
 # What is in CDATA and comments is no tag; tags of broken feeds are not always closed.
 _TAG = re.compile(rb"<!\[CDATA\[.*?(?:\]\]>|\Z)|<!--.*?(?:-->|\Z)|<(/?)[A-Za-z][^>]*?(/?)>", re.DOTALL)
 _JSON_VERSION = re.compile(r"(?:https?://)?(?:www\.)?jsonfeed\.org/version/")
-# feedparser takes these for the entry's own.
+# feedparser would take these tags for the entry's own title and description.
 _MEDIA_TEXT_TAG = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)>")
 # feedparser keeps only the last element of a name that it does not know, so each gets a name of its own.
 _TRANSCRIPT_TAG = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcript\s*>")
 _TRANSCRIPT_NAME = "podcasttranscript"
 _TRANSCRIPT_FORMAT_RANKS = {"vtt": 0, "srt": 1, "x-subrip": 1}
-"""By the end of their type or address. WebVTT comes first, since it names speakers."""
+"""Rank by the ending of a transcript's type or address. WebVTT comes first, since it names speakers."""
 _ENTRIES_PER_END = 2 * MAX_ENTRIES
 _MEDIA_ENCLOSURE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MAX_DEPTH = 5_000
@@ -76,7 +76,7 @@ html_to_markdown("<p>text</p>", "http://localhost/")
 
 
 def parse_feed(data: bytes, address: str, media_type: str) -> bytes:
-    """Read a feed in UTF-8, or the addresses of the feeds that a web page names."""
+    """Parse a UTF-8 feed, or find the feeds that a web page links to. Return encoded `FeedFacts`."""
     json_feed = _parse_json_feed(data, address) if data.lstrip()[:1] == b"{" else None
     return encode_feed(json_feed or _parse_xml_feed(data, address, media_type))
 
@@ -162,7 +162,7 @@ def _number_transcript_tag(tag: re.Match[bytes]) -> bytes:
 
 
 def _transcript_urls(entry: Mapping[str, Any], language: str, base: str) -> tuple[str, ...]:
-    """List the addresses of an entry's transcripts with times. Those in the feed's language come first."""
+    """List the addresses of an entry's timed transcripts, those in the feed's language first."""
     ranks = {}
     for name, attributes in entry.items():
         if name.startswith(_TRANSCRIPT_NAME) and isinstance(attributes, dict):
@@ -188,7 +188,7 @@ def _is_playable(media: Mapping[str, Any]) -> bool:
 
 
 def _parse_json_feed(data: bytes, address: str) -> FeedFacts | None:
-    """Read a JSON Feed (version 1 or 1.1); None where it is none."""
+    """Parse a JSON Feed (version 1 or 1.1). Return None if the JSON is not a feed."""
     document = json.loads(data.decode("utf-8", "replace"), strict=False)
     if not _JSON_VERSION.match(str(document.get("version")).strip()) and not _has_json_entries(document):
         return None
@@ -221,7 +221,7 @@ def _as_dicts(value: object) -> list[dict[str, Any]]:
 
 
 def _as_list(value: object) -> list[Any]:
-    """Read a list, for which some feeds write its only value."""
+    """Wrap a single value in a list. Some feeds write a list's only value without the list."""
     return value if isinstance(value, list) else [value]
 
 
@@ -251,7 +251,7 @@ def _convert_json_entry(entry: Mapping[str, Any], time: int | None, base: str) -
 
 
 def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
-    """List the feeds that a web page names, comments last: those are seldom meant."""
+    """Yield the feeds that a web page links to. Comment feeds come last, since users seldom want them."""
     try:
         document = lxml.html.fromstring(data)
     except (ValueError, lxml.etree.ParserError):
@@ -269,7 +269,7 @@ def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
 
 
 def _check_depth(data: bytes) -> None:
-    """Refuse a feed of thousands of tags within each other, which would take minutes.
+    """Refuse a feed with thousands of nested tags, which would take minutes to parse.
 
     Raises:
         ValueError: it is one.
@@ -283,7 +283,10 @@ def _check_depth(data: bytes) -> None:
 
 
 def _newest_entries(entries: Sequence[tuple[int | None, Any]], limit: int) -> list[tuple[int | None, Any]]:
-    """Put the newest first. Without dates the order of the feed counts, which is mostly the same."""
+    """Return up to `limit` entries, newest first. If any lacks a date, keep the feed's order.
+
+    Most feeds list their newest entries first.
+    """
     if all(time is not None for time, _ in entries):
         entries = sorted(entries, key=lambda entry: entry[0] or 0, reverse=True)
     return list(entries[:limit])
@@ -308,7 +311,7 @@ def _clean_tags(raw_tags: Any) -> tuple[str, ...]:
 
 
 def _enclosure_type(declared_type: object, url: str) -> str:
-    """Return the stated type of an enclosure, or that of its suffix. feedparser says HTML for none."""
+    """Return an enclosure's declared type, or that of its suffix. feedparser reports HTML for no type."""
     kind = to_single_line(str(declared_type or "")).lower().partition(";")[0]
     if "/" in kind and kind not in ("text/html", "application/octet-stream"):
         return kind
@@ -326,12 +329,12 @@ def _build_enclosures(candidates: Any, base: str) -> tuple[Enclosure, ...]:
 
 
 def _has_zone(text: str, clock: re.Match[str]) -> bool:
-    """Tell whether the time of day was read with its zone: then another time gives another moment."""
+    """Tell whether the time of day was parsed with its zone. If so, another time gives another result."""
     return parse_date(f"{text[: clock.start()]}01:01{text[clock.end(2) :]}") != parse_date(text)
 
 
 def _parse_date(text: str, parsed: struct_time | None = None) -> int | None:
-    """Read a date in ms since 1970, or None if it is not clear.
+    """Parse a date to ms since 1970. Return None if it is ambiguous or implausible.
 
     `parsed` is feedparser's reading. It knows rare forms, but makes up a day for those that it misreads.
     """

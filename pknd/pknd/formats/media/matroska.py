@@ -1,4 +1,4 @@
-"""Matroska and WebM films: size, duration and title, which stand before the pictures."""
+"""Parser of the size, duration and title of Matroska and WebM videos, which precede the frames."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MAX_TEXT_BYTES = 4096
 
 
 def matroska_facts(read: ReadAt, size: int) -> Facts:
-    """Read what a film says of itself."""
+    """Read a video's title, width, height and duration."""
     values: dict[int, bytes] = {}
     with suppress(BadFormat):
         _collect_values(read, 0, size, values)
@@ -49,7 +49,7 @@ def _collect_values(read: ReadAt, begin: int, end: int, values: dict[int, bytes]
 
 
 def _iter_elements(read: ReadAt, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
-    """List the elements of a part of a file: kind, first byte of the content, end."""
+    """Yield the id, content start and content end of each element in a byte range."""
     offset = begin
     for _ in range(_MAX_ELEMENTS):
         if offset >= end:
@@ -67,7 +67,7 @@ def _iter_elements(read: ReadAt, begin: int, end: int) -> Iterator[tuple[int, in
 
 
 def _read_varint(read: ReadAt, offset: int, *, keep_marker: bool) -> tuple[int, int]:
-    """Read a number whose first bits say how long it is, and the place behind it."""
+    """Read an integer whose first bits give its length. Return it and the offset after it."""
     data = read(offset, 8)
     if not data or not data[0]:
         raise BadFormat

@@ -1,4 +1,4 @@
-"""Libraries that read foreign files: only for `pknd.formats.media.process`, which confines them."""
+"""Metadata and thumbnails of untrusted files. This runs only in the sandboxed `media.process`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.matroska import matroska_facts
 
 _MIN_SIDEWAYS_ORIENTATION = 5
-"""From this orientation on width and height are exchanged."""
+"""From this EXIF orientation on, width and height are swapped."""
 _JPEG_QUALITY = 80
 
 # Nothing can be loaded later: the process opens no file once it has begun.
@@ -34,7 +34,7 @@ warnings.simplefilter("ignore")
 
 
 def extract_facts(file: BinaryIO, media_type: str, size: int, *, text: bool) -> bytes:
-    """Read what a file says of itself; `text`: also all that one can read in it."""
+    """Return a file's encoded `Facts`. With `text`, also extract a document's text."""
     if (file_format := DOCUMENT_BY_TYPE.get(media_type)) is not None:
         if text:
             return encode_facts(document_facts(file_format, file))
@@ -45,12 +45,12 @@ def extract_facts(file: BinaryIO, media_type: str, size: int, *, text: bool) -> 
 
 
 def extract_layout(file: BinaryIO, media_type: str) -> bytes:
-    """Read a document as HTML."""
+    """Convert a document to HTML, and return it as encoded `Facts`."""
     return encode_facts(layout_facts(DOCUMENT_BY_TYPE[media_type], file))
 
 
 def make_thumbnail(file: BinaryIO, media_type: str, max_side: int) -> bytes:
-    """Make a JPEG of a picture, or of the cover of a recording, with sides of at most so many pixels."""
+    """Make a JPEG thumbnail of a picture or a recording's cover, with sides of at most `max_side` pixels."""
     if not media_type.startswith("image/"):
         cover = TinyTag.get(file_obj=file, duration=False, image=True).images.any
         if cover is None:
@@ -65,11 +65,11 @@ def make_thumbnail(file: BinaryIO, media_type: str, max_side: int) -> bytes:
 
 
 def orient_and_flatten(picture: Image.Image) -> Image.Image:
-    """Turn a picture as its camera says, in colour or grey without transparency."""
+    """Rotate a picture by its EXIF orientation, and return it as RGB or grey without transparency."""
     rotated = ImageOps.exif_transpose(picture)
     if rotated.mode in ("RGB", "L"):
         return rotated
-    # What shows through is white, as on paper.
+    # Transparent areas become white, as on paper.
     background = Image.new("RGBA", rotated.size, "white")
     background.alpha_composite(rotated.convert("RGBA"))
     return background.convert("RGB")
@@ -116,7 +116,7 @@ def _make_range_reader(file: BinaryIO) -> ReadAt:
 
 
 def _heif_dimensions(read: ReadAt, size: int) -> tuple[int, int] | None:
-    """Find the sides of a HEIC or AVIF picture; of its parts the whole is the largest."""
+    """Find the width and height of a HEIC or AVIF picture. The largest listed size is the whole picture's."""
     dimensions = [(0, 0)]
     is_sideways = False
     with suppress(BadFormat, struct.error):
@@ -135,7 +135,7 @@ def _heif_dimensions(read: ReadAt, size: int) -> tuple[int, int] | None:
 
 
 def _mp4_size_and_duration(read: ReadAt, size: int) -> tuple[int | None, int | None, int | None]:
-    """Find width, height and duration in ms of a film."""
+    """Find an MP4 video's width, height and duration in ms."""
     width = height = duration = None
     for moov in read_boxes(read, 0, size):
         if moov.kind != b"moov":

@@ -1,4 +1,4 @@
-"""Loading of all that libraries would import late, when the confined process can open no file."""
+"""Preloading of the modules that libraries import lazily, since the sandboxed process can open no file."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pkn_system import system
 
 _IMPORTED_BY_C = ("_strptime", "unicodedata", "copyreg")
 _STDLIB_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
-"""Packages of the standard library that read foreign bytes. Others import debuggers and servers late."""
+"""Standard library packages that parse untrusted bytes. Others lazily import debuggers and servers."""
 _NEVER_PRELOADED = (
     "tkinter",
     "PIL.ImageQt",
@@ -38,10 +38,10 @@ def import_eagerly() -> None:
 
 
 def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]) -> None:
-    """Load all codecs, and the modules that functions of the loaded libraries import; then confine.
+    """Load all codecs and the modules that loaded functions import, then sandbox the process.
 
-    Optional libraries that are not loaded yet stay out. Any later import fails, and `on_late_import` gets
-    its name, since a library may hide that failure.
+    Optional libraries that are not loaded yet stay out. Any later import fails, and `on_late_import` is
+    called with its name, since a library may hide that failure.
     """
     codecs = (codec.name for codec in pkgutil.iter_modules(encodings.__path__, "encodings."))
     pending = {*_IMPORTED_BY_C, *codecs}
@@ -74,6 +74,8 @@ def _fill_chardet_caches() -> None:
 
 
 class _ImportBlocker:
+    """Import hook that makes every new import fail, and reports the unexpected ones."""
+
     def __init__(self, absent: set[str], on_late_import: Callable[[str], None]) -> None:
         self._absent = absent
         self._on_late_import = on_late_import
@@ -87,6 +89,7 @@ class _ImportBlocker:
 
 
 def _late_imports(function: FunctionType) -> Iterator[str]:
+    """Yield the modules that a function imports when it runs and that must be preloaded."""
     library = str(function.__globals__.get("__name__")).partition(".")[0]
     if library in ("__main__", "_distutils_hack", "pkn_system") or (
         library in sys.stdlib_module_names and library not in _STDLIB_PARSERS
@@ -100,7 +103,7 @@ def _late_imports(function: FunctionType) -> Iterator[str]:
 
 
 def _imported_modules(code: CodeType, package: str | None) -> Iterator[str]:
-    """Name what the import statements of a function may load."""
+    """Yield the names of the modules that a function's import statements may load."""
     if _IMPORT_NAME in code.co_code[::2]:
         instructions = [
             instruction for instruction in dis.get_instructions(code) if instruction.opname != "EXTENDED_ARG"

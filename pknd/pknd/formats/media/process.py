@@ -1,15 +1,14 @@
-"""A process that reads pictures, recordings, films and documents: `python -m pknd.formats.media.process`.
+"""Sandboxed process that parses media files and documents: `python -m pknd.formats.media.process`.
 
-With the argument `feeds` or `articles` it reads feeds or web pages instead, by other libraries.
+With the argument `feeds` or `articles` it parses feeds or web pages instead, with other libraries.
 
-Such files come from others, and the libraries that read them have had faults that let a file run code. So
-they run here, with no more than the bytes of one file. Once it has begun, the process gives up what rights
-its system lets it (SECURITY.md). It has at most 512 MiB and 20 seconds a file, and no environment.
+Such files come from other people, and their parsers have had bugs that let a file run code. So the parsers
+run here, with access only to the bytes of one file. After starting, the process drops all the rights that its
+system lets it drop (SECURITY.md). It has at most 512 MiB, 20 seconds a file, and no environment.
 
-The daemon asks in JSON for `facts`, a `small` picture, a document's `layout` or `picture`, or its `scanned`
-pages and their `render_page` (`pknd.base.worker`).
-The process asks for parts of the file (`R`: place, 8 bytes, and length, 4) and gets
-them (`B`). It reports failures for the log (`F`).
+The daemon sends JSON requests (`pknd.base.worker`) for "facts", a "small" picture, a document's "layout" or
+"picture", or its "scanned" pages and their "pixels". The process requests byte ranges of the file (`R`: an
+offset of 8 bytes and a length of 4) and receives them (`B`). It reports failures for the log (`F`).
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ _BUFFER_BYTES = 64 * 1024
 
 
 class _PipedFile(io.RawIOBase):
-    """A file that the daemon reads for this process."""
+    """A read-only file whose bytes are requested from the daemon through the pipes."""
 
     def __init__(self, pipes: Pipes, size: int) -> None:
         self._pipes = pipes
@@ -66,7 +65,7 @@ class _PipedFile(io.RawIOBase):
 
 
 def serve(pipes: Pipes, formats: str = "media") -> None:
-    """Answer until there is nothing more."""
+    """Load the parsers for `formats`, sandbox the process, and answer requests until the pipe closes."""
     import_eagerly()
     handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[formats]()
     preload_and_confine(MAX_MEMORY_BYTES, lambda name: pipes.send(FAILED, f"late import of {name}".encode()))

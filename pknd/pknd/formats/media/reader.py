@@ -1,4 +1,4 @@
-"""Facts and small pictures of foreign files, read by a process that can do nothing else."""
+"""The daemon's client of the sandboxed process that extracts metadata, text and pictures from files."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from pknd.formats.media.process import BYTE_RANGE, BYTES, FAILED, MAX_READ_BYTES
 from pknd.formats.missing_text import ExtractionProblem
 
 RangeReader = Callable[[int, int], bytes]
-"""Reads so many bytes from a place on, fewer at the end."""
+"""A function that reads `count` bytes at an offset, or fewer at the end of the file."""
 IDLE_SECONDS = 30
-"""An import asks again within this; a process that waits costs 60 MB."""
+"""Time until an idle process ends. An import sends its next request sooner, and the process costs 60 MB."""
 _START_SECONDS = 60
 """A virus scanner reads each library when it is first loaded."""
 _GRACE_SECONDS = 5
-"""For a process to begin, and for one that has switched off its own alarm."""
+"""Extra time for a process that is starting, or that has switched off its own alarm."""
 _MAX_LOGGED_FAILURES = 5
-"""Lines in the log for one file."""
+"""Limit on the log lines for one file."""
 _MAX_TRIES = 2
 _MAX_PAGES = 100_000
 _MEDIA_TYPE_PREFIXES = ("image/", "audio/", "video/")
@@ -39,6 +39,8 @@ def has_media_facts(media_type: str) -> bool:
 
 
 class PageImage(NamedTuple):
+    """A rendered page: one grey byte for each pixel, and the text that the page already has as text."""
+
     width: int
     height: int
     grey: bytes
@@ -46,10 +48,11 @@ class PageImage(NamedTuple):
 
 
 class MediaReader:
-    """One process for many files, begun when the first one comes, and again when it has died.
+    """Client of one reader process, which starts at the first request and again after it has died.
 
-    It is ended when nothing was asked for half a minute. Several threads may ask; they wait for each other.
-    A request whose process is killed is tried once more, or with `raises_kills` raises ProcessKilled.
+    The process ends after half a minute without requests. Several threads may send requests, and they wait
+    for each other. If the process is killed, the request is tried once more, or with `raises_kills` it raises
+    ProcessKilled.
     """
 
     def __init__(self, formats: str = "media", *, raises_kills: bool = False) -> None:
@@ -64,43 +67,45 @@ class MediaReader:
 
     @property
     def pid(self) -> int | None:
-        """The number of the process."""
+        """The id of the reader process."""
         return self._worker.pid
 
     def read_facts(self, media_type: str, read: RangeReader, size: int, *, text: bool = True) -> Facts | None:
-        """Read what a file says of itself; None where it cannot be read. Blocking, for a thread. `text`: also
-        all that one can read in it, which may take seconds."""
+        """Read a file's metadata. Return None if it is unreadable. Blocking.
+
+        With `text`, also extract its text, which may take seconds.
+        """
         return _decode_reply(
             self.send_request({"do": "facts", "type": media_type, "size": size, "text": text}, read, size)
         )
 
     def read_document(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
-        """Read the text, title and date of a document, or why that fails. Blocking, for a thread."""
+        """Read a document's text, title and date. A failure is in the result's `problem`. Blocking."""
         return self.read_facts(file_format.media_type, read, size) or Facts(problem=ExtractionProblem.READER)
 
     def read_layout(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
-        """Read a document as HTML, in place of its text. Blocking, for a thread."""
+        """Read a document as HTML instead of plain text. Blocking."""
         answer = self.send_request({"do": "layout", "type": file_format.media_type, "size": size}, read, size)
         return _decode_reply(answer) or Facts(problem=ExtractionProblem.READER)
 
     def extract_picture(self, name: str, read: RangeReader, size: int) -> bytes | None:
-        """Unpack one of the `pictures` of a layout. Blocking, for a thread."""
+        """Extract one of the `pictures` that a document's layout names. Blocking."""
         return self.send_request({"do": "picture", "name": name, "size": size}, read, size) or None
 
     def make_thumbnail(self, media_type: str, read: RangeReader, size: int, *, max_side: int) -> bytes | None:
-        """Make a small JPEG of a picture or a cover; None where there is none. Blocking, for a thread."""
+        """Make a JPEG thumbnail of a picture or of cover art. Return None if there is none. Blocking."""
         request = {"do": "small", "type": media_type, "size": size, "most": max_side}
         return self.send_request(request, read, size) or None
 
     def find_scanned_pages(self, media_type: str, read: RangeReader, size: int) -> list[int] | None:
-        """List the numbers of the pages that are pictures; None if that fails. Blocking, for a thread."""
+        """List the numbers, from 1, of the pages that are pictures. Return None on failure. Blocking."""
         answer = self.send_request({"do": "scanned", "type": media_type, "size": size}, read, size)
         return (
             [number for number, is_scan in enumerate(answer[:_MAX_PAGES], 1) if is_scan] if answer else None
         )
 
     def render_page(self, media_type: str, read: RangeReader, size: int, *page: float) -> PageImage | None:
-        """Draw a page as `scans.render_page` does; None if that fails. Blocking, for a thread."""
+        """Render a page as `scans.render_page` does. Return None on failure. Blocking."""
         answer = (
             self.send_request({"do": "pixels", "type": media_type, "size": size, "page": page}, read, size)
             or b""
@@ -111,11 +116,11 @@ class MediaReader:
         return PageImage(width, height, answer[SIZE_HEADER.size : end], answer[end:].decode(errors="replace"))
 
     def close(self) -> None:
-        """End the process; who waits for it gets nothing."""
+        """End the process. A request in progress gets no result."""
         self._worker.close()
 
     def send_request(self, request: dict[str, object], read: RangeReader, size: int) -> bytes | None:
-        """Let the process do what a request says with a file; None or nothing where it cannot. Blocking."""
+        """Send a request about a file and return the reply, which is None or empty on failure. Blocking."""
         media_type, failures = str(request.get("type")), itertools.count()
 
         def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:

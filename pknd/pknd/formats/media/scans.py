@@ -1,4 +1,4 @@
-"""The pixels of pictures and scanned pages: only for `pknd.formats.media.process`, which confines it."""
+"""Rendering of pictures and scanned pages for OCR. It runs only in the sandboxed `media.process`."""
 
 from __future__ import annotations
 
@@ -41,10 +41,10 @@ def flag_scanned_pages(file: BinaryIO, media_type: str) -> bytes:
 def render_page(
     file: BinaryIO, media_type: str, number: int, angle: float = 0, letter_height: int = 0
 ) -> bytes:
-    """Return the width, the height, the grey pixels and the typed text of a page.
+    """Return a page's width, height, grey pixels and embedded text, packed as bytes.
 
-    With the height of its `letter_height`, the page is prepared for a second reading, and turned left by
-    `angle`.
+    If `letter_height` is given, prepare the page for a second OCR pass: remove its background, rotate it left
+    by `angle`, and enlarge small letters.
     """
     picture, embedded_text = _load_page(file, media_type, number)
     if letter_height:
@@ -65,13 +65,14 @@ def render_page(
 
 
 def _remove_background(picture: Image.Image, step: int) -> Image.Image:
-    """Draw all that differs from the ground around it as dark on white, so that no panel hides its text."""
+    """Draw all that differs from the local background as dark on white, so that no panel hides its text."""
     coarse = picture.resize((picture.width // step or 1, picture.height // step or 1), _SHARP)
     background = coarse.filter(ImageFilter.MedianFilter(9)).resize(picture.size, _SHARP)
     return ImageChops.invert(ImageChops.difference(picture, background))
 
 
 def _load_page(file: BinaryIO, media_type: str, number: int) -> tuple[Image.Image, str]:
+    """Return a page as a grey picture within the size limit, and its embedded text."""
     if media_type == PDF:
         with closing(open_pdf(file)) as document, closing(document[number - 1]) as page:
             scale = min(_PDF_RENDER_SCALE, math.sqrt(_MAX_PIXELS / math.prod(page.get_size())))

@@ -20,13 +20,13 @@ def load_vocabulary(tokenizer: Path) -> dict[int, str]:
 
 
 def convert_model(config: Mapping[str, Any], tokens: Mapping[int, str], weights: Path, folder: str) -> None:
-    """Write a model with weights of 8 bits into a folder."""
+    """Convert a Whisper model to CTranslate2's format with 8-bit weights, and save it in `folder`."""
     tensors = TensorFile(weights, "model.")
     sizes = ("encoder_layers", "encoder_attention_heads", "decoder_layers", "decoder_attention_heads")
     spec = WhisperSpec(*(config[name] for name in sizes))
 
     def load_bias(name: str) -> Floats:
-        # The keys of attention have none.
+        # The key projection of an attention layer has no bias.
         return (
             np.zeros(config["d_model"], np.float32)
             if name.endswith("k_proj")
@@ -62,7 +62,7 @@ def convert_model(config: Mapping[str, Any], tokens: Mapping[int, str], weights:
         "decoder.embed_tokens.weight"
     )
 
-    # Older tokenizers leave out the tokens of times.
+    # Older tokenizers leave out the timestamp tokens.
     vocabulary = [tokens.get(number, f"<|{number}|>") for number in range(config["vocab_size"])]
     spec.register_vocabulary(vocabulary)
     spec.config.suppress_ids = config.get("suppress_tokens") or []

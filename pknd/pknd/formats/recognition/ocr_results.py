@@ -1,4 +1,4 @@
-"""One reading of a page by tesseract, and the measures by which it is judged."""
+"""The result of one OCR pass over a page, and the measures of its quality."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _MIN_LEGIBLE_FRACTION, _MIN_GOOD_FRACTION = 0.35, 0.75
 """Shares of the letters that are sure."""
 _MIN_LETTER_PIXELS = 16
 _MIN_EDGE_CONTRAST = 40
-"""Steps of grey at the edge of a letter. A scanner's grain has fewer."""
+"""Grey levels of difference at the edge of a letter. A scanner's grain has fewer."""
 _MAX_SKEW_POINTS = 20_000
 _SKEW_ANGLES = np.arange(-20, 20.5, 0.5)
 _MIN_SKEW_DEGREES = 1.5
-"""Degrees. tesseract copes with less."""
+"""tesseract copes with a smaller skew by itself."""
 
 
 class OcrWord(NamedTuple):
@@ -39,6 +39,8 @@ class OcrWord(NamedTuple):
 
 
 class OcrResult:
+    """The words that tesseract found in one pass over a page, with measures of their quality."""
+
     def __init__(self, page: PageImage, tsv: str) -> None:
         rows = (line.split("\t") for line in tsv.splitlines())
         self._all_words = [
@@ -46,7 +48,7 @@ class OcrResult:
             for row in rows
             if len(row) == _TSV_COLUMNS and row[0] == "5" and row[11].strip()
         ]
-        # The grain of a photo gives many shorter ones.
+        # The grain of a photo produces many shorter words.
         self.words = words = [word for word in self._all_words if WORD.search(word.text)]
         self.sure_letter_count = sum(len(word.text) for word in words if word.confidence >= _SURE_CONFIDENCE)
         self._sure_fraction = self.sure_letter_count / max(sum(len(word.text) for word in words), 1)
@@ -77,7 +79,7 @@ class OcrResult:
         )
 
     def estimate_skew(self) -> float:
-        """Find the angle at which the lines of text stand out most, across the page or down it."""
+        """Return the angle in degrees at which lines of text stand out most, across the page or down it."""
         points = np.argwhere(self._corners)
         if not len(points := points[:: len(points) // _MAX_SKEW_POINTS + 1]):
             return 0
@@ -90,7 +92,10 @@ class OcrResult:
         return angle if abs(angle) >= _MIN_SKEW_DEGREES else 0
 
     def paragraphs(self, *, is_strict: bool = False) -> Iterator[str]:
-        """Yield the paragraphs that are no nonsense. Lines stay, since the check for secrets reads them."""
+        """Yield the paragraphs that were recognised with enough confidence.
+
+        Line breaks are kept, since the check for secrets reads lines.
+        """
         for _, group in groupby(self._all_words, key=lambda word: word.paragraph):
             words = list(group)
             scores = [word.confidence for word in words if WORD.search(word.text)] or [0]

@@ -1,4 +1,4 @@
-"""The installed programs tesseract and ffmpeg: the commands that install them, and their runs."""
+"""Running of the external programs tesseract and ffmpeg, and the commands that install them."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, is_kill_status
 
 NICENESS = 10
-"""A tenth of the weight of other programs. With less, a busy computer would exceed the limits of time."""
+"""A tenth of the CPU share of other programs. With less, a busy machine would exceed the timeouts."""
 _MAX_MEMORY_BYTES = 2 * 1024**3
 """Address space. The libraries of ffmpeg alone take a third of it."""
 _TIMEOUT_SECONDS = 600.0
-"""For a page, or half a minute of sound. Each needs a few seconds, but all other programs come first."""
+"""Limit for a page or half a minute of sound. Each needs a few seconds, but other programs have priority."""
 _FFMPEG_SIGTERM_STATUS = 255
 """ffmpeg catches SIGTERM, and then ends with this status."""
 UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
@@ -34,7 +34,7 @@ _INSTALLERS = {
 
 
 class MissingDependency(Exception):
-    """Something must be installed first. `command` does that."""
+    """A program, library or language pack must be installed first. `command` installs it."""
 
     def __init__(self, problem: str, command: str | None = None) -> None:
         super().__init__(problem)
@@ -42,7 +42,7 @@ class MissingDependency(Exception):
 
 
 class NoSound(Exception):
-    """A film has no sound track."""
+    """A video has no sound track."""
 
 
 class RecognitionFailed(Exception):
@@ -57,7 +57,7 @@ class UnknownFormat(RecognitionFailed):
 
 
 def install_command(program: str | None, languages: Sequence[str] = ()) -> str | None:
-    """Write the command that installs a program and packs for tesseract; None if there is none."""
+    """Return the command that installs a program and tesseract's language packs, or None if none does."""
     command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
     packs = (
         names.get(LANGUAGE_PACK, "").format(code=language, dashed=language.replace("_", "-"))
@@ -68,7 +68,7 @@ def install_command(program: str | None, languages: Sequence[str] = ()) -> str |
 
 
 class ProgramOutput:
-    """The output of a running program."""
+    """The standard output of a running program, whose input a background thread writes."""
 
     def __init__(
         self, process: Popen[bytes], input_chunks: Iterable[bytes], stopped: threading.Event
@@ -82,9 +82,9 @@ class ProgramOutput:
         self._input_thread.start()
 
     def read(self, count: int) -> bytes:
-        """Read so many bytes, or fewer at the end.
+        """Read `count` bytes, or fewer at the end.
 
-        Raises RecognitionFailed, ProcessKilled or the input's error.
+        Raise `RecognitionFailed`, `ProcessKilled`, or the error that reading the input raised.
         """
         timer = threading.Timer(_TIMEOUT_SECONDS, self._process.kill)
         timer.start()
@@ -136,7 +136,10 @@ class ProgramRunner:
 
     @contextmanager
     def start(self, command: Sequence[str], input_chunks: Iterable[bytes] = ()) -> Iterator[ProgramOutput]:
-        """Start a program that reads `input_chunks`. Raises MissingDependency if it does not start."""
+        """Start a program, feed it `input_chunks` and yield its output. Kill it when the block ends.
+
+        Raise `MissingDependency` if it does not start.
+        """
         environment = {**os.environ, **ONE_THREAD_ENVIRONMENT}
         try:
             process = system.start_detached(

@@ -1,4 +1,4 @@
-"""Recognition of scans and screenshots. The confined reader decodes a file, so tesseract gets only pixels."""
+"""OCR of scans and screenshots. The sandboxed reader decodes each file, so tesseract gets only pixels."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _ILLEGIBLE_MESSAGE = (
 
 
 def language_packs_for(languages: Sequence[str]) -> list[str]:
-    """Name tesseract's packs for some language tags. English stands in for a language without one."""
+    """Return tesseract's language packs for some language tags, with English for a language that has none."""
     return list(
         dict.fromkeys(
             _LANGUAGE_PACKS.get(tag.lower()) or _LANGUAGE_PACKS.get(primary(tag), "eng") for tag in languages
@@ -53,9 +53,9 @@ def language_packs_for(languages: Sequence[str]) -> list[str]:
 
 
 class Tesseract:
-    """The installed tesseract with those of some languages that it has. Raises MissingDependency.
+    """Wrapper of the installed tesseract, using the requested languages that it has. All methods block.
 
-    All methods block.
+    The constructor raises `MissingDependency` if tesseract cannot be used.
     """
 
     def __init__(self, runner: ProgramRunner, reader: MediaReader, languages: Sequence[str]) -> None:
@@ -89,7 +89,7 @@ class Tesseract:
     def recognise(
         self, media_type: str, read: RangeReader, size: int, start: int, stop: int | None = None
     ) -> Iterator[RecognitionStep]:
-        """Recognise the scanned pages between two positions. Raises RecognitionFailed."""
+        """Yield the result of each scanned page between two positions, or raise `RecognitionFailed`."""
         if (pages := self._reader.find_scanned_pages(media_type, read, size)) is None:
             raise RecognitionFailed("it is damaged, encrypted, or of an unknown format")
         min_coverage = _GOOD_PRINT_COVERAGE if media_type in (PDF, "image/tiff") else _GOOD_COVERAGE
@@ -122,11 +122,14 @@ class Tesseract:
     def _run_ocr_passes(
         self, picture: PageImage, render: Callable[[float, int], PageImage | None], min_coverage: float
     ) -> Iterator[OcrResult]:
-        """Read a page as it is. If that is poor, read it cleaned and straightened, in up to four turns."""
+        """Run OCR on a page as it is. If the result is poor, retry it cleaned and straightened.
+
+        Up to four rotations are tried.
+        """
         yield (first := self._run_ocr(picture))
         if first.is_good(min_coverage) and (first.coverage >= _GOOD_COVERAGE or not first.estimate_skew()):
             return
-        # tesseract itself reads lines that run down the page, so half a turn mends most.
+        # tesseract itself reads lines that run down the page, so a rotation by 180 degrees fixes most pages.
         skew, seems_rotated = first.estimate_skew(), bool(first.words) and not first.is_legible
         for rotation in (180, 0, 90, 270) if seems_rotated else (0, 180, 90, 270):
             if (prepared := render(skew + rotation, first.letter_height)) is None:
@@ -155,7 +158,7 @@ class Tesseract:
 
 
 def _merge_paragraphs(best: OcrResult, others: Sequence[OcrResult], embedded_text: str) -> Iterator[str]:
-    """Yield the paragraphs that are not typed on the page, and those that only another reading has."""
+    """Yield the best pass's paragraphs that are not embedded text, then any that only other passes found."""
 
     def terms(text: str) -> set[str]:
         return set(WORD.findall(text.casefold()))

@@ -1,4 +1,4 @@
-"""The sound of a recording or film, in windows for Whisper. An installed ffmpeg decodes it from a pipe."""
+"""Decoding of a recording's or video's sound by ffmpeg, through a pipe, into time windows for Whisper."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pknd.formats.recognition.steps import WINDOW_SECONDS
 SAMPLE_RATE = 16_000
 """Samples a second, of 16 bits each."""
 SAMPLE_COUNT_BYTES = 4
-"""Whisper's reply begins with the count of the samples that it is done with."""
+"""Length of the number that begins Whisper's reply: the count of samples that it has transcribed."""
 _CHUNK_BYTES = 256 * 1024
 _MAX_INDEX_BYTES = 64 * 1024 * 1024
 _ALLOWED_FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
@@ -29,7 +29,7 @@ _INPUT_OPTIONS = (
 )
 _MAX_TRACKS = 8
 _MAX_SILENT_AMPLITUDE = 32
-"""Of 32,768."""
+"""On a scale that ends at 32,768."""
 _SAMPLE_TABLE_PATH = (b"trak", b"mdia", b"minf", b"stbl")
 _OFFSET_TYPES = {b"stco": ">u4", b"co64": ">u8"}
 
@@ -44,9 +44,10 @@ def transcribe_windows(
     transcribe: Callable[[bytes], bytes],
     on_tracks_skipped: Callable[[str], None],
 ) -> Iterator[tuple[int, int, bytes]]:
-    """Yield the first second, the end and the words of each window. Raises RecognitionFailed or NoSound.
+    """Yield the start second, end second and text of each window of sound.
 
-    `on_tracks_skipped` is told if some tracks are not heard.
+    `on_tracks_skipped` is called with a message if some tracks cannot be decoded. Raise `RecognitionFailed`
+    or `NoSound` if the file cannot be transcribed.
     """
     tracks = _select_tracks(runner, ffmpeg, read, size)
     transcribe_tracks = partial(_transcribe_tracks, runner, ffmpeg, read, size, start, stop, transcribe)
@@ -126,7 +127,7 @@ def _mix_to_mono(stereo: bytes) -> bytes:
 
 
 def _streamable_chunks(read: ReadAt, size: int) -> Iterator[bytes]:
-    """Yield a file so that ffmpeg need not seek. Seeking would need a decrypted copy on the disk."""
+    """Yield a file's bytes so that ffmpeg need not seek. Seeking would need a decrypted copy on the disk."""
     if re.match(MP4_SIGNATURE, read(0, 16), re.DOTALL):
         try:
             yield _copy_trailing_index(read, size)
@@ -137,7 +138,10 @@ def _streamable_chunks(read: ReadAt, size: int) -> Iterator[bytes]:
 
 
 def _copy_trailing_index(read: ReadAt, size: int) -> bytes:
-    """Copy an MP4 file's index for a place before the file, if it is at the end, as cameras write it."""
+    """Return a copy of an MP4 file's index to send before the file, or b"" if none is needed.
+
+    A copy is needed if the index is at the end, where cameras write it.
+    """
     is_after_data = False
     for box in read_boxes(read, 0, size):
         is_after_data |= box.kind == b"mdat"

@@ -64,7 +64,7 @@ _IDLE_SECONDS = 60.0
 
 
 def find_ffmpeg() -> str:
-    """Return the path of ffmpeg. Raises MissingDependency if speech lacks that or the library."""
+    """Return the path of ffmpeg. Raise `MissingDependency` if ffmpeg or CTranslate2 is not installed."""
     if find_spec("ctranslate2") is None:
         problem = "recordings need pkn's extra for speech; add it in the folder that you installed pkn from"
         # uv leaves this file beside a tool that it has installed.
@@ -76,7 +76,7 @@ def find_ffmpeg() -> str:
 
 
 class Whisper:
-    """A model in a process that ends when it is unused."""
+    """Client of the process that runs a Whisper model. The process ends when it is idle."""
 
     def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path) -> None:
         self._runner, self._ffmpeg = runner, ffmpeg
@@ -92,7 +92,10 @@ class Whisper:
     def recognise(
         self, read: RangeReader, size: int, start: int, stop: int | None, duration_ms: int | None
     ) -> Iterator[RecognitionStep]:
-        """Recognise a file between two seconds. Raises RecognitionFailed, NoSound or ModelError."""
+        """Transcribe a file from second `start` to second `stop`, yielding the result of each window.
+
+        Raise `RecognitionFailed`, `NoSound` or `ModelError` on failure.
+        """
         end, problems = start, list[str]()
         results = transcribe_windows(
             self._runner, self._ffmpeg, read, size, start, stop, self._transcribe, problems.append

@@ -12,7 +12,10 @@ WINDOW_SECONDS = 30
 
 
 class RecognitionStep(NamedTuple):
-    """The paragraphs before the position `end`. `progress` is the part of the file that is done, if known."""
+    """The paragraphs recognised in one page or window of sound, up to the position `end`.
+
+    `progress` is the fraction of the file that is done, if known.
+    """
 
     paragraphs: Sequence[Paragraph]
     end: int

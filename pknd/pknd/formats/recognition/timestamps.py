@@ -1,4 +1,4 @@
-"""Where the next window begins, by the times that Whisper puts around each sentence."""
+"""Choice of where the next window of sound begins, from Whisper's timestamps around each sentence."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ from pknd.formats.recognition.sound import SAMPLE_RATE
 from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 MAX_TOKENS = 224
-"""The model stops after so many, which fast speech and some scripts reach."""
+"""The model stops after this many tokens. Fast speech and some scripts reach the limit."""
 _SAMPLES_PER_TICK = SAMPLE_RATE // 50
-"""Samples between two tokens of times."""
+"""Samples between two consecutive timestamp tokens."""
 
 
 def measure_finished_part(ticks: Sequence[int], sample_count: int) -> tuple[int, int]:
-    """Count the tokens and the samples of a window that need no second hearing. Text has negative ticks."""
+    """Return how many tokens and samples of a window are final and need not be transcribed again.
+
+    `ticks` has each token's timestamp, and a negative number for a token of text.
+    """
     sentence_ends = [index for index in range(1, len(ticks)) if ticks[index - 1] < 0 <= ticks[index]]
     # The model closes its last sentence and begins no other if it has heard all.
     if sentence_ends and (sentence_ends[-1] + 1 < len(ticks) or len(ticks) >= MAX_TOKENS):

@@ -1,6 +1,7 @@
-"""The confined process that runs Whisper. Its argument is a folder with a model as Hugging Face has it.
+"""The sandboxed process that runs Whisper. Its argument is a folder with a model in Hugging Face's format.
 
-A request is up to 30 seconds of samples. The reply is the count of those that are done with, and their words.
+A request is up to 30 seconds of samples. The reply is the number of samples that were transcribed, followed
+by their text.
 """
 
 from __future__ import annotations
@@ -37,9 +38,9 @@ _MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4
 _MAX_INVENTED_BYTES = 60
 """Whisper can be sure of a short invention, such as "Thanks for watching!"."""
 _NO_REPEAT_OPTIONS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
-"""For a second try. In the first they would change what a speaker really says twice."""
+"""Options for a second try. In the first try they would change what a speaker really says twice."""
 _MIN_ADVANCE_SAMPLES = 3 * SAMPLE_RATE
-"""Bounds how often a moment without speech is heard."""
+"""Least advance after a window without speech. It limits how often the same sound is transcribed."""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
 _BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE} | {
     chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
@@ -48,7 +49,7 @@ _BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE} | {
 
 
 class WindowTranscript(NamedTuple):
-    """The sentences of a window's first `samples_done` samples, and the model's opinion of them."""
+    """The sentences in a window's first `samples_done` samples, and the model's confidence in them."""
 
     sentences: list[bytes]
     samples_done: int
@@ -57,6 +58,8 @@ class WindowTranscript(NamedTuple):
 
 
 class WhisperModel:
+    """A Whisper model, converted for CTranslate2 and loaded into memory."""
+
     def __init__(self, folder: Path) -> None:
         config = json.loads((folder / CONFIG_FILE).read_bytes())
         tokens = load_vocabulary(folder / TOKENIZER_FILE)
@@ -84,7 +87,7 @@ class WhisperModel:
         return transcript.samples_done.to_bytes(SAMPLE_COUNT_BYTES, "big") + text
 
     def transcribe(self, samples: Floats) -> WindowTranscript:
-        """Let the model time its sentences. Without times, it often stops after the first of them."""
+        """Transcribe a window with timestamps. Without them, the model often stops after one sentence."""
         whisper = self._whisper
         encoded = whisper.encode(ctranslate2.StorageView.from_array(self._mel_spectrogram(samples)))
         task = (

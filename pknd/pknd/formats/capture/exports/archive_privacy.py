@@ -60,10 +60,9 @@ def is_archive_or_export(path: Path) -> bool:
 
 
 def mark_private(parsed: ParsedContent, description: str, advice: str = "") -> ParsedContent:
-    """Return a copy of an imported file's data that is marked private, with a warning for the user.
+    """Return a copy of an imported file's content that is marked private, with a warning for the user.
 
-    The warning says `description` the file is, such as "an archive", and gives the `advice` on how to import
-    it.
+    The warning has the `description` of the file, such as "an archive", and the `advice` on how to import it.
     """
     reason = Notice(f"{description} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
     options = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))

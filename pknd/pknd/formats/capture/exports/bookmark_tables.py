@@ -58,7 +58,7 @@ def _parse_csv(text: str) -> Iterator[Bookmark]:
 
 
 def _parse_tags(row: Mapping[str, str], separator: str) -> list[str]:
-    # Some write a list as JSON or Python does.
+    # Some programs write the tags as a JSON or Python list.
     raw_tags = _first_filled_cell(row, "tags", "document tags").split(separator)
     tags = [tag for raw_tag in raw_tags if (tag := raw_tag.strip(" []\"'"))]
     folder = _first_filled_cell(row, "status", "folder", "location")

@@ -65,6 +65,7 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Gen
 
 
 def _merge_notes(note: Note, duplicate: Note) -> Note:
+    """Add the tags, privacy and text of `duplicate` to `note`, and keep the earlier date."""
     note.tags = (*note.tags, *duplicate.tags)
     note.privacy_field = note.privacy_field or duplicate.privacy_field
     if duplicate.body and duplicate.body not in note.body:
@@ -75,6 +76,7 @@ def _merge_notes(note: Note, duplicate: Note) -> Note:
 
 
 def _to_milliseconds(timestamp: int | None) -> int | None:
+    """Convert a Unix time in seconds, milliseconds or microseconds to ms, dropping fractions of a second."""
     if not timestamp or timestamp < 0:
         return None
     while timestamp > _MAX_TIMESTAMP_S:

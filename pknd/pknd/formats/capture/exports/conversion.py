@@ -1,4 +1,4 @@
-"""Unpacking of another program's export into a temporary folder, which is then imported.
+"""Conversion of another program's export into files in a temporary folder, which is then imported.
 
 Each file gets an id, called its key. A later import uses the key to update the same item.
 """
@@ -57,7 +57,7 @@ class Note:
 
 @value_class
 class NoteSummary:
-    """Title, creation time and first words of an unpacked note.
+    """Title, creation time and first words of a converted note.
 
     If an export has no note ids, an import uses these to find the item made earlier from the same note.
     """
@@ -70,7 +70,10 @@ class NoteSummary:
 
 @dataclass(slots=True)
 class ConversionOutput:
-    """Writer of the files unpacked from another program's export, into the temporary `folder`."""
+    """Writer of the files converted from another program's export, into the temporary `folder`.
+
+    It also collects the problems and omissions for the import's report.
+    """
 
     folder: Path
     name: str

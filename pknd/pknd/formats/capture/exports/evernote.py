@@ -94,9 +94,10 @@ def convert_evernote(path: Path, out: ConversionOutput) -> Generator[int, None, 
 
 
 def _create_parser(reader: _NotebookReader, open_tags: bytes) -> expat.XMLParserType:
-    """Make an XML parser that passes tags and text to `reader`.
+    """Create an XML parser that passes tags and text to `reader`.
 
-    To continue after an XML error, pass the tags that are still open as `open_tags`, such as `<en-export>`.
+    To continue after an XML error, pass the start tags that are still open, such as `<en-export>`, as
+    `open_tags`.
     """
     parser = expat.ParserCreate()
     parser.Parse(open_tags, False)
@@ -138,6 +139,8 @@ def notebook_name(path: Path) -> str:
 
 
 class _NotebookReader:
+    """Handler of XML parser events that writes each note and attachment of a notebook as a file."""
+
     def __init__(self, notebook: str, out: ConversionOutput) -> None:
         self._notebook = notebook
         self._out = out
@@ -156,12 +159,13 @@ class _NotebookReader:
         """Paths and titles of notes, by creation time."""
 
     def on_entity(self, name: str, *_: object) -> None:
+        """Reject an XML entity declaration, which no real export has."""
         raise CaptureError(
             "hostile", f"{self._out.name} declares entities of its own ({name[:40]}), as no export does"
         )
 
     def recover_from_error(self, line: int, *, within_note: bool) -> bytes:
-        """Report an XML error at `line`, and prepare to read on behind it with a new parser.
+        """Report an XML error at `line`, and prepare to continue after it with a new parser.
 
         `within_note` is True if reading goes on in the same note. Return the start tags to feed the new
         parser first, such as `<en-export><note>`.
@@ -180,7 +184,7 @@ class _NotebookReader:
 
     def on_start_tag(self, name: str, _: dict[str, str]) -> None:
         if self._open_tags[-1:] == ["content"]:
-            # CDATA within the note has ended the one around it.
+            # A CDATA section inside the note has closed the enclosing one too early.
             self._content += "".join(self._text_chunks).lstrip()
         self._open_tags.append(name)
         self._text_chunks, self._char_count = [], 0
@@ -348,5 +352,5 @@ class _NotebookReader:
 
 
 def _is_non_text(element: Element) -> bool:
-    """Recognise encrypted text, and the notice that stands for a list of tasks."""
+    """Tell whether an element is encrypted text or the placeholder for a task list."""
     return element.tag == "en-crypt" or "--en-task-group" in element.get("style", "")

@@ -1,4 +1,4 @@
-"""Detection of the export that a file or folder is, by the signs in `programs.py`."""
+"""Detection of the export format of a file or folder, using the patterns in `programs.py`."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def is_feed_list(path: Path) -> bool:
 
 
 def _detect_zip_format(path: Path) -> ExportFormat | None:
-    # An ordinary archive may be as odd as it likes: entries are checked when they are written out.
+    # Skip the safety checks, since this may be an ordinary archive. Entries are checked on extraction.
     try:
         with open_zip(path, path.name, checked=False) as archive:
             if is_encrypted(archive) or (

@@ -45,9 +45,7 @@ class _ArchiveIndex:
     paths: dict[str, str] = field(default_factory=dict)  # the output path of each note and attachment
 
     def notebook_path(self, notebook_id: str) -> list[str]:
-        """Return the names from the top notebook down to the one with the id `notebook_id`: ["Work",
-        "Trips"].
-        """
+        """Return the names from the top notebook down to the given one, such as ["Work", "Trips"]."""
         names: list[str] = []
         while notebook_id in self.notebooks and len(names) < _MAX_LEVELS:
             name, notebook_id = self.notebooks[notebook_id]
@@ -92,7 +90,7 @@ def _iter_members(path: Path, out: ConversionOutput) -> Iterator[tuple[tarfile.T
     with tarfile.open(path, "r:") as archive:
         member_count = 0
         while (member := archive.next()) is not None:
-            # Else the archive remembers each of them.
+            # Otherwise tarfile keeps every member in memory.
             archive.members.clear()  # type: ignore[attr-defined]
             member_count += 1
             if member_count > 2 * MAX_ENTRIES:

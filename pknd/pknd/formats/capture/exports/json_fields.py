@@ -28,10 +28,12 @@ def as_dict(value: object) -> JsonObject:
 
 
 def get_text(fields: object, name: str) -> str:
+    """Return the string field `name` of a JSON object, or "" if there is none."""
     value = as_dict(fields).get(name)
     return value if isinstance(value, str) else ""
 
 
 def get_list(fields: object, name: str) -> list[object]:
+    """Return the list field `name` of a JSON object, or [] if there is none."""
     value = as_dict(fields).get(name)
     return value if isinstance(value, list) else []

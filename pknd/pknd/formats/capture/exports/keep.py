@@ -42,6 +42,8 @@ _MAX_SAMPLED_FILES = 3
 
 
 class _BoundedGzipFile(gzip.GzipFile):
+    """Gzip file that refuses large reads, so that a forged tar header cannot exhaust the memory."""
+
     def read(self, size: int | None = -1) -> bytes:
         # tarfile reads an extended header whole, whatever size it states.
         if size is None or not 0 <= size <= _READ_BYTES:
@@ -151,7 +153,7 @@ def convert_keep(path: Path, out: ConversionOutput) -> Generator[int, None, None
 
 
 def _parse_note(fields: JsonObject) -> Note:
-    # Keep shows each line as a line.
+    # Keep shows every line break, so each becomes a hard break in Markdown.
     text = re.sub(r"(?<=\S) *\n(?=.)", "  \n", get_text(fields, "textContent"))
     tasks = get_list(fields, "listContent")
     task_lines = (

@@ -26,21 +26,22 @@ from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 _SAMPLED_FILES = 3
 """Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
 _SAMPLED_FILES_LATER = 50
-"""The same for a layout's further marks, which few folders reach."""
+"""Number of files sampled for a layout's later markers, which few folders reach."""
 _MAX_WRAPPER_FOLDERS = 3
 _MAX_COUNTED_NAMES = 5000
 _USER_TEXT_SUFFIXES = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
 _VAULT_MARKERS = (".obsidian", MANIFEST_NAME)
-"""Marks of a folder whose pages are the user's own notes by now, whichever program named them."""
+"""Names that mark a folder as the user's own notes, even if its pages once came from an export."""
 _LAYOUTS = signs_of(ExportLayout)
 _ANY_MARKER = re.compile("|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
 
 
 @value_class
 class DetectedExport:
-    """Export in `folder`.
+    """Export of another program, detected in `folder`.
 
-    Its layout names the `members`, and it takes the `extra_names` for lying beside them.
+    `members` are the names in the folder that match its layout. `extra_names` are the names that count as
+    part of it just because they lie in the same folder.
     """
 
     program: SourceProgram
@@ -54,7 +55,10 @@ class DetectedExport:
 
 @value_class
 class FileTree:
-    """Files on a disk or in a zip. A folder's path ends in a separator, or is "" for the top of a zip."""
+    """Read-only view of the files on a disk or in a zip, in which exports can be detected.
+
+    A folder's path ends in a separator, or is "" for the top of a zip.
+    """
 
     list_names: Callable[[str], Collection[str]]
     read_head: Callable[[str], bytes]
@@ -102,7 +106,7 @@ class FileTree:
     def find_exports_below(
         self, folder: str = "", levels: int = _MAX_WRAPPER_FOLDERS
     ) -> Iterator[DetectedExport]:
-        """Find the exports in a folder and its subfolders, each before those within it. Blocking."""
+        """Yield the exports in a folder and its subfolders, outer ones first. Blocking."""
         yield from self.find_exports_in(folder)
         for name in sorted(self.list_names(folder)) if levels else ():
             yield from self.find_exports_below(f"{folder}{name}/", levels - 1)
@@ -110,7 +114,7 @@ class FileTree:
     def _is_export_folder(
         self, folder: str, layout: ExportLayout, members: Collection[str], other_names: Collection[str]
     ) -> bool:
-        """Tell whether a folder is an export's own. If not, the export has strayed among the user's notes."""
+        """Tell whether a folder belongs to the export, rather than being the user's folder of notes."""
         export_names = self._walk_names(folder, members)
         notes = (
             name
@@ -124,7 +128,7 @@ class FileTree:
         return len(members) > len(other_names) and all(next(marker_names, None) for _ in notes)
 
     def _walk_names(self, folder: str, names: Iterable[str]) -> Iterator[str]:
-        """Yield the names of some entries of a folder and of those within them, level by level."""
+        """Yield `names` from a folder, and then the names in those subfolders, breadth first."""
         queue = [(folder, name) for name in sorted(names)]
         for parent, name in islice(queue, _MAX_COUNTED_NAMES):
             yield name
@@ -134,7 +138,7 @@ class FileTree:
     def _find_marker_paths(
         self, folder: str, names: Iterable[str], layout: ExportLayout, errors: list[OSError]
     ) -> list[str]:
-        """List the paths that have a layout's marks, or none if a mark is missing."""
+        """List the paths that match a layout's marker files. Return [] if any marker is missing."""
         marker_paths: list[str] = []
         for pattern, content in layout.markers:
             paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
@@ -150,6 +154,10 @@ class FileTree:
         return marker_paths
 
     def _may_contain(self, path: str, content: str, errors: list[OSError]) -> bool:
+        """Tell whether a file's start matches the regex `content`, or may match but is unreadable.
+
+        Such a read error is added to `errors`. A file that belongs to another account does not match.
+        """
         try:
             return re.search(content, self._read_head_text(path), re.DOTALL | re.MULTILINE) is not None
         except OSError as error:
@@ -179,7 +187,7 @@ class FileTree:
 
 
 def disk_tree(top: str) -> FileTree:
-    """View the files below the folder `top`, without following links."""
+    """Return a view of the files below the folder `top` that does not follow links."""
 
     def is_readable(path: str, *refused_marks: str, is_folder: bool = False) -> bool:
         name = os.path.split(path)[1]
@@ -221,7 +229,10 @@ def zip_tree(archive: ZipFile) -> FileTree:
 
 
 def find_unpacked_export(folder: Path) -> DetectedExport | None:
-    """Find the export that fills a folder on the disk. Blocking. Raises OSError if that is open."""
+    """Find the unpacked export that fills a folder on the disk, if any. Blocking.
+
+    Raises OSError if a failed read leaves the answer unknown.
+    """
     export = disk_tree(top := f"{folder}/").find_sole_export(top) if folder.is_dir() else None
     if export and export.error:
         raise export.error
@@ -229,8 +240,9 @@ def find_unpacked_export(folder: Path) -> DetectedExport | None:
 
 
 class ExportFolders:
-    """Cached lookup of the unpacked export that a path belongs to, for an import of the paths
-    `import_paths`.
+    """Cache that finds the unpacked export to which a path belongs.
+
+    `import_paths` are the paths that are being imported.
     """
 
     def __init__(self, import_paths: Iterable[Path] = ()) -> None:
@@ -238,7 +250,10 @@ class ExportFolders:
         self._cache: dict[str, tuple[DetectedExport | None, dict[str, DetectedExport]] | OSError] = {}
 
     def find_export(self, path: str) -> DetectedExport | None:
-        """Find the unpacked export that a path belongs to. Blocking. Raises OSError if that is open."""
+        """Find the unpacked export that a path belongs to, if any. Blocking.
+
+        Raises OSError if a failed read leaves the answer unknown.
+        """
         folder, name = os.path.split(path)
         if not name:
             return None
@@ -264,12 +279,12 @@ class ExportFolders:
         try:
             exports = disk_tree(top := f"{folder}/").find_exports_in(top)
         except PermissionError:
-            # The user may have the right to a folder, and none to list those above it.
+            # The user may be allowed to read a folder, but not to list its parents.
             if self._import_paths.isdisjoint((folder, *folder.parents)):
                 return {}
             raise
         for export in reversed(exports):
-            # An export that was unpacked in Downloads does not take a folder there that is imported by name.
+            # An export unpacked in Downloads does not claim a subfolder that the user imports by name.
             paths = (folder, *folder.parents, *(folder / name for name in export.members))
             extra_names = () if self._import_paths.isdisjoint(paths) else export.extra_names
             owners |= dict.fromkeys((*export.members, *extra_names), export)

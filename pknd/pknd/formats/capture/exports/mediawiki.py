@@ -37,7 +37,7 @@ def convert_mediawiki(path: Path, out: ConversionOutput) -> Generator[int, None,
                     if tag == "siteinfo":
                         site = element.findtext("{*}dbname") or element.findtext("{*}sitename") or ""
                     elif tag == "revision":
-                        # The fields of the page are forgotten with its first revision.
+                        # Streaming discards the page's own fields after its first revision, so keep them now.
                         if (title := element.getparent().findtext("{*}title")) is not None:
                             page = [
                                 title,

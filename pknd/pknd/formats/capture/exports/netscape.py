@@ -71,7 +71,7 @@ def _parse_bookmarks(source: str) -> Iterator[Bookmark]:
             case "dd" if bookmark is not None:
                 bookmark.note = _parse_description(text)
             case "h1":
-                # Pocket has what was not read yet under a heading.
+                # Pocket lists unread bookmarks under this heading.
                 is_unread = _plain_text(text) == "Unread"
             case "h3":
                 # A description that follows is the folder's.

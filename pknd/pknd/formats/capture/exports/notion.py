@@ -41,7 +41,7 @@ _LINK_TARGET = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE_URL = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
 _PROPERTY_VALUE = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
 _MAX_TABLE_BYTES = 4 * 1024 * 1024
-"""So much of a database is read for its page."""
+"""Maximum number of bytes read from a database's CSV file to build its page."""
 _MAX_ROWS, _MAX_TABLE_CHARS = 1000, 200_000
 """A page with a longer table is too slow to edit."""
 _PRIVATE_ROWS = OmissionKind(
@@ -80,10 +80,13 @@ def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, No
 
 
 class _WorkspaceWriter:
-    """Writer of an export's files, which it knows by their names in the zip."""
+    """Writer that converts the files of a Notion export into Markdown pages and attachments.
+
+    A `name` is a file's name in the zip. A `path` is its output path.
+    """
 
     def __init__(self, entries: dict[str, tuple[ZipFile, ZipInfo]], out: ConversionOutput) -> None:
-        # A database has one table as it was shown, and one with all rows. Links name the first.
+        # A database has two CSV files: the current view, and `_all.csv` with all rows. Links name the view.
         views = {
             name: full_table
             for name in entries
@@ -122,6 +125,7 @@ class _WorkspaceWriter:
         }
 
     def write(self) -> Generator[int, None, None]:
+        """Write all pages, tables and attachments. Yield the count of pages so far."""
         out, database_sources = self._out, dict.fromkeys(self._database_pages.values(), "")
         for name, (archive, entry) in self._entries.items():
             if not name.lower().endswith(_PAGE_SUFFIXES):
@@ -159,7 +163,7 @@ class _WorkspaceWriter:
             out.pages -= {self._output_paths[name] for name in names_without_id}
 
     def _keep_rows_private(self) -> None:
-        """Make the databases that only private pages show private, with their rows and the pages below."""
+        """Make a database private, with its rows and subpages, if only private pages show it."""
         tables = {path: name for name, path in self._database_pages.items()}
         # An HTML export may have no CSV file.
         databases = {
@@ -270,7 +274,11 @@ class _WorkspaceWriter:
         return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MAX_ROWS + 2))
 
     def _convert_page(self, name: str, *, is_final: bool = True) -> str:
-        """Convert a page. One with rows of a database is converted again, and reported when it `is_final`."""
+        """Convert a page to Markdown.
+
+        A page that shows database rows is converted twice. Its omissions are reported only if `is_final` is
+        true.
+        """
         path, data = self._output_paths[name], read_entry(*self._entries[name], self._out.name)
         text = data.decode("utf-8-sig", "replace").replace("\r\n", "\n")
         columns, is_first_pass = self._columns.get(dirname(path), [])[1:], name not in self._pages_with_rows
@@ -300,13 +308,16 @@ class _WorkspaceWriter:
         return self._rewrite_links(text, name)
 
     def _is_row_hidden(self, row: str, table: str) -> bool:
-        """Tell whether a table leaves out a row. One that is private only through its table stays."""
+        """Tell whether a table must leave out a row, because the row's page is private.
+
+        A row stays if it is private only because its table is.
+        """
         return row in self._private_titles and not (
             row in self._out.private and table in self._private_titles
         )
 
     def _render_table(self, name: str, *, include_rows: bool) -> str:
-        """Write a database as a table that leads to the pages of its rows, and to its file."""
+        """Render a database as a Markdown table, with links to its rows' pages and to its CSV file."""
         path, (columns, *rows) = self._database_pages[name], self._read_rows(name)
         pages = self._find_row_pages(path.removesuffix(".md"), columns)
         private = {page for page in self._private_titles if self._is_row_hidden(page, path)}
@@ -361,12 +372,15 @@ class _WorkspaceWriter:
         return row_pages
 
     def _choose_row_page(self, candidates: list[str], values: list[str]) -> str:
-        """Choose the page that has most of a row's values, since a row does not name its page."""
+        """Choose among pages of the same title the one that shares the most values with a row.
+
+        A CSV row does not name its page.
+        """
         if len(candidates) == 1:
             return candidates[0]
         cells = {"<br>".join(value.splitlines()) for value in values}
         best = max(candidates, key=lambda path: len(cells & self._row_values[path]))
-        # An equal row gets the next one.
+        # An identical row then gets the next candidate.
         candidates.remove(best)
         candidates.append(best)
         return best
@@ -375,7 +389,7 @@ class _WorkspaceWriter:
         return self._resolve_link(name, target) is not None
 
     def _resolve_link(self, name: str, target: str) -> str | None:
-        """Find the path that a link in the file `name` means."""
+        """Return the output path that a link in the file `name` points at, or None."""
         if "://" in target:
             return self._targets_by_id.get(id_match[1]) if (id_match := _PAGE_URL.match(target)) else None
         link_path = normalize("NFC", unquote(target.partition("#")[0]))
@@ -391,7 +405,7 @@ class _WorkspaceWriter:
         )
 
     def _rewrite_links(self, text: str, name: str) -> str:
-        """Lead the links of a page to the unpacked files."""
+        """Rewrite a page's links to point at the output files."""
 
         def rewrite(link: re.Match[str]) -> str:
             if (target := self._resolve_link(name, link[1])) is None:
@@ -404,7 +418,7 @@ class _WorkspaceWriter:
 
 
 def _parent_page(path: str) -> str:
-    """Name the page whose folder has a file."""
+    """Return the path of the parent page, which is named after the file's folder."""
     return f"{dirname(path)}.md"
 
 
@@ -420,7 +434,7 @@ def _title_from_name(name: str) -> str:
 
 
 def _normalise_title(title: str) -> str:
-    """Spell a title as both a table and a heading have it."""
+    """Remove markup from a title, so that its forms in a table and in a heading compare equal."""
     return " ".join(re.sub(r"[*_`~@\\]", "", title).split()) or "Untitled"
 
 

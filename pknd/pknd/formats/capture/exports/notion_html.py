@@ -1,4 +1,4 @@
-"""Conversion of a page of Notion's HTML export to the Markdown of its other export."""
+"""Conversion of a page in Notion's HTML export to Markdown, as Notion's Markdown export has it."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 def convert_html_page(
     source: str, should_show_row: Callable[[str], bool]
 ) -> tuple[str, list[str], tuple[str, ...]]:
-    """Return a page's text, the names of its properties, and the words that the text lacks.
+    """Convert a Notion HTML page. Return its Markdown, its property names and any words that were lost.
 
-    `should_show_row` judges a row of a database by the address of its page.
+    `should_show_row` is called with the address of each database row's page. If it returns False, the row is
+    left out.
     """
     root = parsed_html(source)
     if root is None or not (bodies := _find_by_class(root, "div", "page-body")):
@@ -71,7 +72,7 @@ def _simplify_html(root: Element) -> None:
         if checkbox.getparent().tag == "td":
             checkbox.text = "Yes" if "checkbox-on" in checkbox.attrib.pop("class") else "No"
     for formula in _find_by_class(root, "span", "katex"):
-        # It stands there three times: as MathML, as its source, and as it is drawn.
+        # Each formula occurs three times: as MathML, as TeX source and as rendered HTML.
         if (source := formula.find(".//annotation")) is not None and formula.xpath("not(ancestor::header)"):
             delimiter, tex = (
                 "$$" if formula.xpath(".//math[@display='block']") else "$",

@@ -1,4 +1,4 @@
-"""Notion's properties, relations and callouts, as Markdown tables, links and callouts."""
+"""Conversion of Notion's properties, relations and callouts to Markdown tables, links and callouts."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from pknd.formats.capture.syntax.html_markdown import escape_markdown
 
 NOTION_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 InternalLinkTest = Callable[[str], bool]
-"""Tells whether an address leads to a file of the export."""
+"""Function that tells whether a link target is a file in the export."""
 _RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
-"""The address behind the title of a related page."""
+"""Regex for the address that follows the title of a related page."""
 _PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
 _ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
 _ASIDE = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_ICON.pattern})?)")
 _MAX_CALLOUT_DEPTH = 20
-"""Of callouts within callouts. Each level lengthens every line."""
+"""Maximum nesting depth of callouts. Each level lengthens every line."""
 _MAX_PROPERTIES = 500
-"""Of a database in Notion."""
+"""Maximum number of properties of a Notion database."""
 _MAX_FIELD_CHARS = 1000
-"""Of a property in the front matter, which has a limit."""
+"""Maximum length of a property's value in the front matter, whose size is limited."""
 
 
 def table_row(cells: Iterable[str]) -> str:
@@ -38,7 +38,7 @@ def table_head(names: Sequence[str]) -> str:
 def render_property_value(
     value: str, is_internal_link: InternalLinkTest, escape: Callable[[str], str] = str
 ) -> str:
-    """Write the value of a property, with links for its relations and files."""
+    """Render a property's value as Markdown, with links for its relations and files."""
     *parts, rest = _RELATION.split(value)
     if parts:
         links = (_markdown_link(title, target) for title, target in zip(parts[::2], parts[1::2], strict=True))
@@ -102,7 +102,7 @@ def convert_properties(text: str, columns: Collection[str], is_internal_link: In
 
 
 def _build_front_matter(text: str, values: dict[str, list[str]]) -> str:
-    """Restate the properties as fields. They give a page its tags and date, or keep it private."""
+    """Build front matter from a page's properties, which set its tags and date or keep it private."""
     front_matter = read_front_matter(text)
     # One name such as "Done?" makes the whole paragraph prose, so each property is also read by itself.
     single_fields = (
@@ -115,7 +115,7 @@ def _build_front_matter(text: str, values: dict[str, list[str]]) -> str:
         for field in (*single_fields, *front_matter.entries)
         if field.value
     }
-    # The page's title is its heading. A property of that name is mostly a job's.
+    # The page's title is its heading. A property called "title" is usually a job title.
     fields.pop("title", None)
     if front_matter.audience_error:
         fields["private"] = "true"

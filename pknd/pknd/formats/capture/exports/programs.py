@@ -1,6 +1,7 @@
-"""The programs whose exports pkn recognises, one row each. The first sign that fits decides.
+"""Table of the programs whose exports pkn detects, with the signs (patterns) that identify each.
 
-To add a program, add its row. To read its export too, give the sign a `ExportFormat`.
+The first sign that matches decides. To add a program, add its row. To read its export too, give the sign an
+`ExportFormat`.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ def _regex_with_all(*patterns: str) -> str:
 
 
 def _json_regex(*strings: str) -> str:
-    """Build a regex for JSON that has all these strings, and is no notebook or canvas."""
+    """Build a regex for JSON that contains all of `strings`, and is not a notebook or canvas."""
     return r'\A(?=\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes"))' + _regex_with_all(
         *(f'"{string}"' for string in strings)
     )
@@ -136,7 +137,7 @@ _TEXTBUNDLES = ExportFormat("Archive of TextBundles", "textbundle", "note", conv
 _PRIVATE_CHATS = "direct messages and private channels"
 _DESCRIPTOR_FILE = r"exportDescriptor\.properties(?:\.gz)?"
 _ATTACHMENT_FOLDER = r"attachments/(?!(?:19|20)\d\d$)\d+"
-"""Confluence files attachments by page id, and people file them by year."""
+"""Regex for a Confluence attachment folder, named by page id. A year suggests the user's own folder."""
 _CONFLUENCE_ASSETS = (
     f"{_ATTACHMENT_FOLDER}|thumbnails",
     "images/icons",
@@ -424,5 +425,5 @@ _PROGRAMS = (
 
 
 def signs_of(kind: type[_Sign]) -> list[tuple[SourceProgram, _Sign]]:
-    """List all signs of one kind, each after its program."""
+    """List all signs of the class `kind`, as pairs of program and sign."""
     return [(program, sign) for program in _PROGRAMS for sign in program.signs if isinstance(sign, kind)]

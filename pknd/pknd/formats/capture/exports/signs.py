@@ -1,4 +1,4 @@
-"""The kinds of signs by which a program's export is recognised. `programs.py` lists them for each program.
+"""Types of signs, the patterns that identify a program's export. `programs.py` lists them by program.
 
 A sign's `format` is None if pkn cannot read such an export. It then stays private.
 """
@@ -35,7 +35,7 @@ class TextPattern:
 
 @value_class
 class ZipEntryPattern:
-    """Regex that is found in the name of one entry of a zip."""
+    """Regex that identifies a zip as an export, by the name of any of its entries."""
 
     name: str
     format: ExportFormat
@@ -43,14 +43,14 @@ class ZipEntryPattern:
 
 @value_class
 class TruncatedZipPattern:
-    """Regex that is found in the name of an early entry of a zip. It identifies a truncated export."""
+    """Regex that identifies a truncated zip as an export, by the name of one of its first entries."""
 
     name: str
 
 
 @value_class
 class ArchivePattern:
-    """Regex for the first bytes of an archive that is no zip, and a test of its content."""
+    """Regex for the first bytes of a non-zip archive, with a function that checks its content."""
 
     start: bytes
     test: Callable[[Path], object]
@@ -61,8 +61,8 @@ class ArchivePattern:
 class ExportLayout:
     """Files that identify an export in a folder or a zip. A path is one regex per level, joined by "/".
 
-    The export takes all other files of its folder if it has a `descriptor`, or is most of that folder.
-    A lone file among notes, or an export in a vault, has strayed. It takes only its `markers` and `members`.
+    The export claims all other files in its folder if it has a `descriptor`, or makes up most of that folder.
+    A lone file among notes, or an export inside a vault, claims only its `markers` and `members`.
     """
 
     markers: tuple[tuple[str, str], ...]  # Paths that all exist, each with a regex found in the file's start.
@@ -75,8 +75,9 @@ class ExportLayout:
 
 
 class SourceProgram:
-    """Program with the signs of its exports, which may have the private things that `private_content`
-    names.
+    """Program whose exports pkn detects, with the signs that identify them.
+
+    `private_content` tells the user what such an export may contain, such as "restricted pages".
     """
 
     def __init__(

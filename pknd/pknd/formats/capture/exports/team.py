@@ -27,7 +27,7 @@ _MISSING_FILES = OmissionKind(
 
 
 def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
-    """Copy the files that the outermost index lists. Yield the count of pages so far."""
+    """Copy the files listed in a team export's top-level index. Yield the count of pages so far."""
     with open_export(path, out, needed_suffixes=(INDEX_NAME,)) as archive:
         entries = {entry.filename: entry for entry in visible_files(archive)}
         roots = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]

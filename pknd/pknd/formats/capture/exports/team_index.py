@@ -15,9 +15,9 @@ from pknd.formats.capture.parsed_content import CaptureError
 
 INDEX_NAME = "pkn-team.json"
 MAX_INDEX_BYTES = 128 * 1024 * 1024
-"""Enough for 100,000 pages with a few comments each."""
+"""Maximum size of an index, enough for 100,000 pages with a few comments each."""
 EXPORTED_AUDIENCE = "the exported team"
-"""The audience that its files state. No team has this name, so a file by itself stays private."""
+"""Audience written into exported files. No team has this name, so a file imported alone stays private."""
 
 
 @value_class
@@ -33,7 +33,11 @@ class TeamComment:
 
 @value_class
 class TeamFile:
-    """`folder` is its place in the tree, whose names a disk may not allow. A question may have none."""
+    """Entry for one exported file in a team's index.
+
+    `folder` is its folder in the team's tree, whose names a file system may not allow. A question may have
+    none.
+    """
 
     item: str
     fields: ExportedFields
@@ -53,7 +57,10 @@ class TeamFolder:
 
 @value_class
 class TeamIndex:
-    """`files` are keyed by their paths in the export. `contents` is the path of its table of contents."""
+    """Index of a team's export, with its files and folders.
+
+    `files` are keyed by their paths in the export. `contents` is the path of its table of contents.
+    """
 
     team: str
     name: str

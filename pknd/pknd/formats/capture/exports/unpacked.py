@@ -28,14 +28,14 @@ from pknd.formats.capture.files.unreadable import suppress_missing, unreadable_e
 
 
 def read_head(path: Path) -> bytes:
-    """Read the first bytes of a regular file, if there is one. Raises OSError if it is unreadable."""
+    """Read the first bytes of a regular file, or b"" if there is none. Raises OSError if unreadable."""
     with suppress_missing(path), open_regular(path) as file:
         return file.read(HEAD_BYTES)
     return b""
 
 
 def entries_by_name(folder: str) -> dict[str, os.DirEntry[str]]:
-    """List a folder by name, if there is one. Raises OSError if it is unreadable."""
+    """Return a folder's entries by name, or {} if it does not exist. Raises OSError if unreadable."""
     with suppress_missing(folder), os.scandir(folder) as entries:
         return {entry.name: entry for entry in entries}
     return {}
@@ -47,9 +47,9 @@ def open_export(
 ) -> Iterator[ZipFile]:
     """Open another program's export as a `ZipFile`.
 
-    `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
-    Ignore files apply to a folder, except to names that end as `needed_suffixes`. Those may say what is
-    private.
+    `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it. In a
+    folder, ignore files such as `.gitignore` apply. Names that end in `needed_suffixes` are exempt, since
+    those files may say what is private.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
@@ -64,6 +64,8 @@ def open_export(
 
 
 class _DiskEntry(ZipInfo):
+    """File on the disk, presented as an entry of a zip."""
+
     def __init__(self, name: str, entry: os.DirEntry[str]) -> None:
         super().__init__(normalize("NFC", name))
         self.path = Path(entry.path)

@@ -56,7 +56,7 @@ def convert_vault(
 ) -> Generator[int, None, None]:
     """Extract the files of a zip of notes unchanged. Yield the count of notes so far.
 
-    Data files stay private, unless the program that wrote them `is_known_program`.
+    Data files, such as JSON, stay private unless `is_known_program` is true.
     """
     with open_zip(path, out.name) as archive:
         entries = visible_files(archive)

@@ -52,10 +52,12 @@ They are needed because some small programs omit the `_DOCUMENT_MARKERS` entries
 _MARKED_SUFFIXES = tuple(
     suffix for suffix, file_format in DOCUMENT_BY_SUFFIX.items() if file_format.begins.startswith(b"PK")
 )
+"""Suffixes of the zipped document formats that are identified by their entries."""
 _UNMARKED_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
 )
+"""Suffixes that identify a zip as a document, whatever entries it has."""
 ZIP_MAGIC = b"PK\x03\x04"
 GZIP_MAGIC = b"\x1f\x8b"
 HEAD_BYTES = 16 * 1024
@@ -158,7 +160,7 @@ def _check_entries(entries: list[zipfile.ZipInfo], name: str) -> None:
 
 
 def is_zip_bomb(unpacked_size: int, packed_size: int) -> bool:
-    """Tell whether `packed_size` bytes unfold to more than any real export does."""
+    """Tell whether compressed data expands far more than any real export does."""
     return unpacked_size > _SUSPICIOUS_BYTES and unpacked_size > _SUSPICIOUS_RATIO * max(packed_size, 1)
 
 
@@ -192,6 +194,7 @@ def visible_files(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
 
 
 def decode_head(head: bytes) -> str:
+    """Decode the first bytes of a file as UTF-8, or as UTF-16 if they have its byte order mark."""
     return head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
 
 

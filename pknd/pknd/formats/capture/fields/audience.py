@@ -17,7 +17,7 @@ AUDIENCE_FIELD = "audience"
 PRIVATE = "private"
 _AUDIENCES = (PRIVATE, "trusted", "public")
 
-# Names are compared without spaces, hyphens, underscores and dots, and without these beginnings.
+# Field names are compared without spaces, hyphens, underscores and dots, and without these prefixes.
 _PROGRAM_PREFIX = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
 # Any of these fields makes a text private unless its value is in `_FALSE_WORDS`. `draft.of` is TiddlyWiki's.
 _PRIVATE_FIELDS = frozenset(
@@ -36,15 +36,14 @@ _PRIVATE_FIELDS = frozenset(
         *("nopublish", "donotpublish", "noexport", "notpublic", "password"),
     }
 )
-# Any of these fields makes a text private if its value is in `_FALSE_WORDS`. `permalink: false` is
-# Eleventy's.
+# These fields make a text private if their value is in `_FALSE_WORDS`. `permalink: false` is Eleventy's.
 _PUBLISH_FIELDS = frozenset(
     {
         *("publish", "published", "public", "share", "shared", "visible", "listed", "online", "render"),
         "permalink",
     }
 )
-# These also count within another field, as in Hugo's `params`. Others may mean a part of a web page there.
+# These also count when nested, as in Hugo's `params`. Other nested names may refer to a part of a web page.
 _NESTABLE_FIELDS = frozenset({"draft", "private", "publish", "published"})
 _STATUS_FIELDS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
 _VISIBILITY_FIELDS = frozenset({"visibility", "privacy", "access", "sharing"})
@@ -80,7 +79,7 @@ _PUBLIC_WORDS = frozenset(
     "public published everyone everybody all open world anyone visible listed true yes 1".split()  # noqa: SIM905
 )
 _NEGATIONS = frozenset({"not", "non", "never", "no"})
-# A tag that says the same; `noexport` is Org's.
+# Tags that make a text private. `noexport` is Org's.
 _PRIVATE_TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
 
 
@@ -109,8 +108,8 @@ def determine_audience(
         for entry in entries:
             if (reason := _private_reason(entry.name, entry.value)) is not None:
                 return StatedAudience(PRIVATE, reason)
-        # Of `status/draft` and `private/diary` a part says it. A tag is a weaker word than the field: it may
-        # only be what the text is about.
+        # One part of a nested tag is enough, as in `status/draft`. The `audience` field overrides a tag,
+        # which may only name the text's subject.
         private_tag = next(
             (tag for tag in tags if not _PRIVATE_TAGS.isdisjoint(tag.casefold().split("/"))), None
         )
@@ -193,9 +192,9 @@ _PRIVACY_FIELD_NAMES = _PRIVATE_FIELDS | _PUBLISH_FIELDS | _STATUS_FIELDS | _VIS
 
 
 def is_privacy_marker(name: str, value: str, *, in_prose: bool) -> bool:
-    """Tell whether a stray field would keep a text private as front matter.
+    """Tell whether a field found outside the front matter would make a text private if it were inside.
 
-    Prose has lines such as `Secret: butter`, so only plain words count there.
+    Prose has lines such as `Secret: butter`. With `in_prose`, only values such as `true` or `draft` count.
     """
     words = re.findall(r"[\w/]+", value.casefold())
     if name in ("tag", "tags"):
@@ -210,7 +209,7 @@ def is_privacy_marker(name: str, value: str, *, in_prose: bool) -> bool:
 
 
 def has_privacy_marker(value: Value) -> bool:
-    """Tell whether a field such as `draft: true` stands at any depth of a value."""
+    """Tell whether a value contains a field such as `draft: true`, at any depth."""
     if isinstance(value, list):
         return any(map(has_privacy_marker, value))
     return isinstance(value, dict) and any(

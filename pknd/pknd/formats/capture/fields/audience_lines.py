@@ -25,7 +25,7 @@ from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, Value, normali
 
 # Similarity at which a name counts as a typo. Ignoring `audiance` as an unknown field would publish the text.
 _TYPO_SIMILARITY = 0.8
-# A fence that an editor has made typographic, that somebody made longer, or that says its language.
+# A front matter fence with typographic dashes, extra characters or a language name.
 _MALFORMED_FENCE = re.compile(r"(?:[-–—―−]{2,}|—|\+{2,}).*")
 _AUDIENCE_WORD = re.compile(
     r"[\s\"'“”„‘’\[({]*(?:private|trusted|public)[\s\"'“”‘’\])},;.]*(?:#.*)?$", re.IGNORECASE
@@ -41,8 +41,8 @@ _LineFinder = Callable[..., int | None]
 def check_stray_privacy(entries: Sequence[Field], head: str, end: int) -> str:
     """Return an error message if a text has a misplaced or misspelled `audience` field, or else "".
 
-    A misplaced mark such as `private: true` counts too.
-    `head` is the start of the text. Its first `end` lines are front matter, parsed into `entries`.
+    A misplaced privacy marker such as `private: true` counts too. `head` is the start of the text. Its first
+    `end` lines are front matter, parsed into `entries`.
     """
     return check_audience_field(entries, head, end) or _check_stray_marker(entries, head, end)
 
@@ -58,14 +58,14 @@ def _check_stray_marker(entries: Sequence[Field], head: str, end: int) -> str:
         line = _find_stray_line(lines, body_start, _find_marker_line)
     if line is None and has_conflict:
         line = _find_in_conflict(lines)
-    # A mark that is read as a field gives its own reason.
+    # A marker that was parsed as a field already gives its own reason.
     if line is None or determine_audience(entries).audience == PRIVATE:
         return ""
     return f"line {line}: this seems to keep the text private, but is not in the front matter"
 
 
 def _find_in_conflict(lines: Sequence[str]) -> int | None:
-    """Find a field at the top of either side of a merge conflict."""
+    """Return the line number of a privacy field at the top of either side of a merge conflict, or None."""
     marks = (index for index, line in enumerate(lines) if _CONFLICT_MARK.fullmatch(line.rstrip()))
     for index in islice(marks, _MAX_CONFLICT_MARKS):
         if (begin := find_nonblank_line(lines, index + 1)) is None:
@@ -78,7 +78,7 @@ def _find_in_conflict(lines: Sequence[str]) -> int | None:
 
 
 def _find_marker_line(lines: Sequence[str], begin: int, end: int, *, in_prose: bool = False) -> int | None:
-    """Find a line like `private: true`, as `find_audience_line` does."""
+    """Return the number (from 1) of the first line like `private: true` in `lines[begin:end]`, or None."""
     for index in range(begin, end):
         if (match := FIELD_KEY.match(text := strip_invisible(lines[index]))) is None:
             continue
@@ -94,7 +94,10 @@ def _find_marker_line(lines: Sequence[str], begin: int, end: int, *, in_prose: b
 
 
 def check_audience_field(entries: Sequence[Field], head: str, end: int) -> str:
-    """Look for the `audience` field alone. In data such as package.json, `private` has its own meaning."""
+    """Return an error message for a misplaced or misspelled `audience` field, or else "".
+
+    Markers such as `private` are not checked, since they mean something else in data such as package.json.
+    """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _AUDIENCE_FRAGMENTS):
         return ""

@@ -133,6 +133,7 @@ def _parse_mail_date(text: str) -> int | None:
 
 
 def _midnight_ms(year: int | str, month: int | str, day: int | str) -> int | None:
+    """Return midnight UTC of a date in ms since 1970, or None if the date is invalid."""
     try:
         return (datetime.date(int(year), int(month), int(day)).toordinal() - _EPOCH_ORDINAL) * _DAY_MS
     except ValueError:

@@ -49,19 +49,19 @@ _PROPERTY_LINE = re.compile(
 _KEY_VALUE_LINE = re.compile(r"([^\W\d][\w.-]*(?: [\w-]+){0,2}):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
 # Blank lines, the title, and lines like a fence are passed over.
 _LINES_BEFORE_PROPERTIES = re.compile(r"(?>[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
-# A paragraph is one of fields if it has one of these; others, such as `Note:`, stand in prose.
+# A paragraph counts as fields only if it has one of these names. Others, such as `Note:`, occur in prose.
 _COMMON_FIELD_NAMES = frozenset(
     {"title", "date", "created", "createdtime", "creationdate", "tags", "tag", "keywords", "category"}
 )
 _MAX_PROPERTIES = 40
-# A front matter block longer than this is not one; it also bounds what the readers are given.
+# A longer block does not count as front matter. The limit also bounds the parsers' input.
 MAX_FRONT_MATTER_CHARS = 64 * 1024
 KNOWN_FIELDS = ("title", "tags", "lang", AUDIENCE_FIELD, "kind", "date", "dated", "url")
 ID_FIELD, ID_SCHEME, LINKS_FIELD = "id", "pkn:", "links"
 """Fields that `pkn export` writes: the item's id, and links that are not in the text."""
 REMARKS_SEPARATOR = "\n\n<!-- What follows was said about this text. It is no part of it. -->\n"
 """Separator between an item's text and its comments, in a file that `pkn export` writes."""
-# Properties behind front matter begin here at the latest.
+# `key:: value` lines after front matter must begin within this many characters.
 _MAX_PROPERTIES_OFFSET = 1024
 _CLOSING_FENCE = re.compile(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)
 _JSON_PAIR = re.compile(r"""["']([^"'\n]{1,40})["']\s*:\s*["']?([^"',}\n]{1,40})""")
@@ -163,7 +163,7 @@ def _parse_fenced(text: str, head: str) -> tuple[FrontMatter, int]:
         return unclosed, 0
     inner_lines = lines[opening_index + 1 : end]
     try:
-        # A tab or another fence is no field, but nothing else stands there all the same.
+        # A block of only blank lines and fences is empty front matter, even if the parser would refuse it.
         is_blank = all(strip_line(line) in ("", *FENCES) for line in inner_lines)
         parse_fields = parse_toml_fields if opening == TOML_FENCE else parse_yaml_fields
         parsed = ParsedFields(()) if is_blank else parse_fields("".join(inner_lines), opening_index + 2)
@@ -209,6 +209,7 @@ def _parse_unclosed(text: str, lines: Sequence[str], opening_index: int) -> Fron
 
 
 def _parse_json(text: str, head: str) -> tuple[FrontMatter, int]:
+    """Parse front matter in JSON. Return it, and the number of lines that it takes (0 if it is invalid)."""
     try:
         parsed, end = parse_json_fields(head)
     except FieldSyntaxError:

@@ -13,6 +13,7 @@ FENCES = (YAML_FENCE, TOML_FENCE, YAML_END)
 
 
 def strip_line(line: str) -> str:
+    """Remove a line's invisible characters and the whitespace around it."""
     return strip_invisible(line).strip()
 
 
@@ -22,6 +23,7 @@ def find_nonblank_line(lines: Sequence[str], begin: int = 0) -> int | None:
 
 
 def find_paragraph_end(lines: Sequence[str], begin: int) -> int:
+    """Return the index of the first blank line from `begin` on, or else the number of lines."""
     return next((index for index in range(begin, len(lines)) if not strip_line(lines[index])), len(lines))
 
 

@@ -18,6 +18,7 @@ import yaml
 from pkn_protocol.caches import word_cache
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
+"""Value of a field or setting: a string, nested lists and dicts of strings, or None."""
 FIELD_KEY = re.compile(
     r"[\s>*+-]*[\"'“”„‘’]?(?P<key>[^\W\d][\w.-]*(?: [\w-]+){0,2})[\"'“”‘’]?\s*[:=：](?P<space>\s|$)?"
 )
@@ -33,7 +34,7 @@ _NAME_SEPARATORS = re.compile(r"[\s._-]+")
 # Fields in which people write a # without quotes.
 _FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
 _HASHTAG_START = re.compile(r"\s*#[^\s#]")
-# Values nest no deeper and have no more parts than this; YAML's aliases can make any number of them.
+# Limits on a value's depth and number of parts. YAML aliases can make any number of both.
 _MAX_LEVELS = 16
 _MAX_PARTS = 2048
 
@@ -102,7 +103,7 @@ def _convert_yaml_node(
             value += rest.rstrip() if _HASHTAG_START.match(rest) else ""
         return value.strip() or None
     if id(node) not in converted:
-        # An alias may stand within what it names.
+        # An alias may occur inside the node that it names.
         converted[id(node)] = None
         if level > _MAX_LEVELS:
             return None
@@ -252,6 +253,7 @@ def strip_separators(name: str) -> str:
 
 
 def normalise_key(key: str) -> str:
+    """Normalise a field's key: fold its case, collapse its whitespace, and remove invisible characters."""
     return " ".join(strip_invisible(key).split()).casefold()
 
 

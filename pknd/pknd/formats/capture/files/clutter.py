@@ -8,7 +8,10 @@ from collections.abc import Set as AbstractSet
 from fnmatch import fnmatchcase
 
 MAILBOX_FOLDER = "pkn-mailbox"
-"""A followed folder would publish a mailbox's files into that mailbox, without end."""
+"""Name of a team mailbox's folder, which is never imported.
+
+Otherwise a followed folder would publish a mailbox's files into that mailbox, without end.
+"""
 NEVER_IMPORTED_NAMES = frozenset(
     {
         *(".git", ".hg", ".svn", ".jj", ".bzr"),
@@ -102,7 +105,7 @@ _AMBIGUOUS_PACKAGE_SUFFIXES = (
     ".framework",
     ".workflow",
 )
-"""A folder of notes may have such a name too, as "example.app" does."""
+"""Suffixes of macOS packages that a folder of notes may have too, as "example.app" does."""
 _PACKAGE_ENTRY_NAMES = frozenset(
     {
         *("Contents", "Info.plist", "Wrapper", "Versions", "projectData", "Alternatives"),
@@ -125,7 +128,7 @@ _PARTIAL_DOWNLOAD_SUFFIXES = (
 PLACEHOLDER_REASON = "a placeholder for a file in the cloud"
 _CLOUD_PLACEHOLDER_SUFFIXES = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
 _VIM_PROBE_NAME = "4913"
-"""Vim makes a file of this name to see whether it can write in a folder."""
+"""Name of the file that Vim creates to test whether it can write in a folder."""
 _BACKUP_NAME = re.compile(
     r"(?:~|\.(?:sw[nop]|bak\d*|bkp|wbk|xlk|autosave|kate-swp)|___jb_(?:old|tmp|bak)___"
     r"|\.[a-z]\w{0,7}\.(?:orig|rej|old|backup|asd|save(?:\.\d+)?))$|^#.*#$"
@@ -192,7 +195,7 @@ def contents_clutter_reason(names: AbstractSet[str]) -> str | None:
 
 
 def is_mac_package(name: str, names: AbstractSet[str]) -> bool:
-    """Tell whether a folder with the entries `names` is a Mac's package."""
+    """Tell whether a folder with the entries `names` is a macOS package, which is shown as one file."""
     if name.lower().endswith(_AMBIGUOUS_PACKAGE_SUFFIXES):
         has_notes = any(entry_name.lower().endswith((".md", ".org")) for entry_name in names)
         return not (has_notes or _PACKAGE_ENTRY_NAMES.isdisjoint(names))
@@ -227,7 +230,7 @@ def file_clutter_reason(name: str) -> str | None:
 
 
 def is_transient(name: str) -> bool:
-    """Tell whether a file is only a step of a download, a save or a merge."""
+    """Tell whether a file name belongs to a by-product of a download, a save or a merge."""
     return file_clutter_reason(name) is not None or _HIDDEN_TEMPORARY_NAME.fullmatch(name) is not None
 
 

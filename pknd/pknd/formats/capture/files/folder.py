@@ -40,7 +40,7 @@ MAX_FOLDER_DEPTH = 64
 
 
 class ExclusionScope(Enum):
-    """How something that is left out is remembered, so that it does not go out when the reason vanishes."""
+    """Scope in which a skipped path is remembered, so that it stays unpublished if the reason vanishes."""
 
     FILE = auto()
     FOLDER = auto()  # With its files, unless they are too many.
@@ -63,6 +63,7 @@ class FoundFile:
 
 
 def unreadable_file(path: Path, root: Path, cause: OSError) -> FoundFile:
+    """Describe a file or folder that cannot be imported yet, because of the failed read `cause`."""
     return FoundFile(path, root, unreadable_error(path, cause), cause=find_read_error(cause, path))
 
 
@@ -80,6 +81,7 @@ class KnownFiles(Protocol):
 
 
 def mailbox_import_error(path: Path) -> CaptureError | None:
+    """Return the error that refuses to import a path in a team's mailbox, or None for any other path."""
     if MAILBOX_FOLDER not in Path(os.path.realpath(path)).parts:
         return None
     return CaptureError(
@@ -105,7 +107,7 @@ def walk(
     for root in roots:
         absolute = Path.cwd() / root
         if refusal := mailbox_import_error(absolute):
-            # Among several roots it came from a shell's `*`.
+            # Among several roots, the mailbox came from a shell's `*`, so it is skipped silently.
             if len(roots) == 1:
                 yield FoundFile(absolute, absolute.parent, refusal)
         elif os.path.isdir(absolute):  # noqa: PTH112 - this one never raises
@@ -147,6 +149,8 @@ def walk(
 
 @value_class
 class _SkipReason:
+    """Reason why an import skips a file or folder. The fields are copied into its `FoundFile`."""
+
     message: str
     is_secret: bool = False
     is_newly_skipped: bool = False
@@ -168,7 +172,7 @@ _SKIPPED_PACKAGE = _SkipReason(PACKAGE_REASON, is_newly_skipped=True, remember_a
 
 @value_class
 class _FolderWalker:
-    """State of the recursive scan of one root folder. It keeps paths as strings, which is faster."""
+    """Recursive scanner of one root folder. It keeps paths as strings, which is faster."""
 
     root: Path
     seen_paths: set[str]
@@ -258,7 +262,7 @@ class _FolderWalker:
     def _is_package_requested(self, path: Path, rules: IgnoreRules) -> bool:
         if self._is_force_included(str(path)) or rules.excluding_file(str(path), is_folder=True) == "":
             return True
-        # If all beside it is named too, a shell's `*` has named it.
+        # If all its siblings are named too, the name came from a shell's `*`.
         return str(path) in self.named_paths and any(
             name[0] != "." and str(path.parent / name) not in self.named_paths
             for name in _list_siblings(path)
@@ -347,7 +351,8 @@ class _FolderWalker:
         if self._is_force_included(entry.path):
             return None
         mark = system.entry_mark(entry)
-        # First, since the look for secrets would download it. Notes are small, and say who sees a picture.
+        # This comes first, since the check for secrets would download the file. Notes are read anyway: they
+        # are small, and say who may see a picture.
         if (
             mark == "cloud"
             and entry.path not in self.named_paths
@@ -392,7 +397,10 @@ class HiddenFiles:
         self._listings: dict[Path, _Listing | None] = {}
 
     def is_only_hidden(self, path: Path) -> bool:
-        """Raises OSError if a failed read leaves it open."""
+        """Tell whether an import skips a file only because the file or one of its folders is hidden.
+
+        Raise OSError if a failed read prevents the answer.
+        """
         root = self._walker.root
         if not path.is_relative_to(root) or not any(part[0] == "." for part in path.relative_to(root).parts):
             return False
@@ -438,6 +446,8 @@ class HiddenFiles:
 
 @value_class
 class _Listing:
+    """A folder's entries by name, and the ignore rules that apply in it."""
+
     entries: dict[str, os.DirEntry[str]]
     rules: IgnoreRules
 
@@ -452,14 +462,14 @@ def _list_folder(folder: Path, rules: IgnoreRules) -> _Listing | None:
 
 
 def _is_at_most_hidden(reason: _SkipReason | None) -> bool:
+    """Tell whether a path is not skipped at all, or is skipped only for being hidden."""
     return reason is None or reason.message == HIDDEN
 
 
 def _skip_reason_by_entries(names: AbstractSet[str], *, check_clutter: bool) -> _SkipReason | None:
     """Return why an import skips a folder that contains the files `names`, or None if it does not.
 
-    The names may show that the folder holds secrets or clutter. Clutter counts only if `check_clutter` is
-    true.
+    The names may show that the folder holds secrets or clutter. Clutter counts only with `check_clutter`.
     """
     if (secret := find_secret_by_entries(names)) is not None:
         return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.TREE)
@@ -475,6 +485,7 @@ def _list_siblings(path: Path) -> AbstractSet[str]:
 
 
 def _check_symlink(path: Path, root: Path) -> Iterator[FoundFile]:
+    """Yield an error for a symbolic link that is broken or points outside `root`, and else nothing."""
     try:
         target = path.resolve(strict=True)
     except (OSError, RuntimeError):

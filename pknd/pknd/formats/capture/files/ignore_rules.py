@@ -1,7 +1,8 @@
 """Rules of `.gitignore` and `.pknignore` files.
 
-Systems differ in Unicode form, letter case and separators. So the rules have several readings, and a file
-stays out if any of them excludes it. Only the first, which is git's on Linux, can include a file.
+Systems differ in Unicode form, letter case and separators. So the rules are read in several spelling
+variants, and a file stays out if any variant excludes it. Only the first variant, which is git's on Linux,
+can include a file.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _NAMES_ON_DISK = {name: (name, *cloud_placeholder_names(name)) for name in (_PKN
 _VARIANT_COUNT = 5
 
 _Matcher = Callable[[str], bool | None]
-"""Tells whether a path is excluded or included; None if no rule matches."""
+"""Function that returns True for an excluded path, False for an included one, and None if no rule matches."""
 
 
 @value_class
@@ -62,7 +63,7 @@ class IgnoreRules:
 
     @property
     def read_error(self) -> OSError | None:
-        """The reason why some of the rules are unknown."""
+        """The error of the first ignore file that could not be read, or None if all rules are known."""
         return next(
             (ignore_file.error for ignore_file in self.pkn_files + self.git_files if ignore_file.error), None
         )
@@ -70,7 +71,8 @@ class IgnoreRules:
     def excluding_file(self, path: str, *, is_folder: bool, exact_only: bool = False) -> str | None:
         """Return the name of the ignore file, such as ".gitignore", that excludes a path.
 
-        Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
+        Return "" if a `!` rule explicitly includes the path, and None if no rule matches. With `exact_only`,
+        only the first spelling variant counts.
         """
         if not (self.pkn_files or self.git_files):
             return None
@@ -78,7 +80,7 @@ class IgnoreRules:
         return exact_verdict if exact_verdict or exact_only else next(filter(None, verdicts), exact_verdict)
 
     def for_named_folder(self, folder: str) -> IgnoreRules:
-        """Drop the readings that exclude a folder, since the user has named it."""
+        """Return the rules without the spelling variants that exclude a folder that the user has named."""
         verdicts = list(self._verdicts(folder + "/"))
 
         def drop_excluding_variants(ignore_file: _IgnoreFile) -> _IgnoreFile:
@@ -93,6 +95,7 @@ class IgnoreRules:
         )
 
     def _verdicts(self, path: str) -> Iterator[str | None]:
+        """Yield a verdict for each spelling variant, in the form that `excluding_file` returns."""
         files = [
             (ignore_file, _spelling_variants(path[len(ignore_file.base) :]))
             for ignore_file in self.pkn_files + self.git_files
@@ -126,7 +129,7 @@ def read_parent_rules(folder: str) -> IgnoreRules:
 
 
 def rules_from_settings(folder: Path, text: str) -> IgnoreRules:
-    """Make rules of lines in a program's settings."""
+    """Parse `.gitignore` patterns that come from a program's settings and apply to `folder`."""
     return IgnoreRules((_parse_ignore_file(str(folder), "settings", text),))
 
 
@@ -161,7 +164,10 @@ def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
 
 
 def _spelling_variants(text: str) -> tuple[str, ...]:
-    """Spell a text for each reading. The last two differ from those before only in their separators."""
+    """Return a text in each spelling variant: unchanged, in NFC, and case-folded.
+
+    The last two variants repeat the two before them. They differ only in the separators of their rules.
+    """
     composed = normalize("NFC", text)
     folded = composed.casefold()
     return text, composed, folded, composed, folded
@@ -176,5 +182,5 @@ def _compile_matcher(text: str) -> _Matcher:
             GitIgnoreSpec.from_lines([line])
             lines.append(line)
     spec = GitIgnoreSpec.from_lines(lines)
-    # Most readings are equal, and ask for the same path in a row.
+    # Most variants are equal, and ask for the same path in a row.
     return lru_cache(_VARIANT_COUNT)(lambda path: spec.check_file(path).include)

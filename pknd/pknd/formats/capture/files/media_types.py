@@ -11,7 +11,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, DOCUMENT_BY_TYPE, suff
 # Enough for every signature, and for telling text from bytes.
 HEAD_BYTES = 64 * 1024
 OCTET_STREAM = "application/octet-stream"
-# Formats that may be all ASCII, and are no texts to read: what they hold is code for a printer or a program.
+# Formats that may be all ASCII but are not readable text: they hold code for a printer or a program.
 _ASCII_FORMAT_SIGNATURES = (
     (b"%PDF-", "application/pdf"),
     (b"%!PS", "application/postscript"),
@@ -24,7 +24,7 @@ _SHORT_SIGNATURES = (
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
 )
 MP4_SIGNATURE = rb".{4}(?:ftyp|moov|mdat|wide|free|skip)"
-"""The beginning of MP4 of any maker's brand, and of QuickTime from before brands."""
+"""Pattern for the start of an MP4 file of any brand, or of a QuickTime file from before brands."""
 RECORDING_SIGNATURES = {
     ".mp3": (rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]", "audio/mpeg"),
     ".aac": (rb"\xff[\xf0\xf1\xf8\xf9]", "audio/aac"),
@@ -35,20 +35,17 @@ RECORDING_SIGNATURES = {
     **dict.fromkeys((".mp4", ".m4v"), (MP4_SIGNATURE, "video/mp4")),
     **dict.fromkeys((".mts", ".m2ts", ".ts"), (rb"(?:G.{187}){3}|(?:.{4}G.{187}){3}", "video/mp2t")),
 }
-"""The beginning and type of recordings that puremagic misses, or takes for films, by their suffix."""
+"""Signature and media type, by suffix, of recordings that puremagic misses or mistakes for video."""
 _OFFICE_ZIP_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
 _TEXT_CONTROL_BYTES = frozenset(b"\t\n\f\r\x1b")
 _UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-# puremagic's guesses from a few bytes are guesses; below this it is not sure enough to be told to others.
+# puremagic guesses from a few bytes. Below this confidence, its guess is too unsure to publish.
 _MIN_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, is_complete: bool) -> bool:
-    """Tell whether a file's first bytes (`head`) are UTF-8 text.
-
-    `is_complete` says they are the entire file.
-    """
+    """Tell whether a file's first bytes are UTF-8 text. `is_complete` says that they are the entire file."""
     if b"\0" in head or _ascii_format_type(head) is not None:
         return False
     try:
@@ -111,9 +108,7 @@ def _detect_zip_type(head: bytes) -> str:
 
 
 def detect_media_type(head: bytes, name: str, *, is_complete: bool) -> str:
-    """Detect a file's media type from its first bytes (`head`).
-
-    `is_complete` says that they are the entire file.
+    """Detect a file's media type from its first bytes. `is_complete` says that they are the entire file.
 
     A UTF-8 file without NUL bytes is text, and the suffix of `name` gives its type. Other files are
     recognised by their signature. An unknown one is `application/octet-stream`.

@@ -58,6 +58,8 @@ _NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UT
 def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedContent:
     """Read and parse one file, to make an item of it.
 
+    With `honour_private_folders`, a file below a folder `_drafts` or `_private` becomes private.
+
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
     """
@@ -127,7 +129,7 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
 
 
 def _may_have_audience_tag(file: IO[bytes]) -> bool:
-    """Look through a file of any size for a tag that names its readers, even in code."""
+    """Tell whether a file of any size has a hashtag that sets its audience, even inside code."""
     file.seek(0)
     window = b""
     while chunk := file.read(MAX_ANALYSED_BYTES):
@@ -143,6 +145,7 @@ def _may_have_audience_tag(file: IO[bytes]) -> bool:
 
 
 def _private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedContent:
+    """Make parsed content private, with a warning, because its audience cannot be told for sure."""
     return with_readers(parsed, determine_audience((), parse_error=reason))
 
 
@@ -210,6 +213,7 @@ def _parse_text(path: Path, text: str) -> ParsedContent:
 def _capture_by_reference(
     path: Path, head: bytes, size: int, content_type: str | None = None
 ) -> ParsedContent:
+    """Parse a large file that is not UTF-8 text. The result has the file's path in place of its data."""
     name = utf8_file_name(path)
     parsed = ParsedContent(
         kind=ItemKind.FILE,
@@ -222,8 +226,8 @@ def _capture_by_reference(
     decoded = _decode_non_utf8(head[:HEAD_BYTES])
     if decoded is None:
         return _restrict_undecodable(parsed, head)
-    # Its payload is the file as it is, and no text in UTF-8; its beginning says what it is. What it shows is
-    # for its readers alone, so its links count.
+    # The payload is the unchanged file, which is not UTF-8 text, and its first bytes give its media type. The
+    # files that it shows are for its readers alone, so its links count.
     full_text = (
         fully_decoded[0] if (fully_decoded := _decode_non_utf8(head)) else head.decode("utf-8", "replace")
     )
@@ -268,6 +272,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
 
 
 def _decode_non_utf8(data: bytes) -> tuple[str, str] | None:
+    """Decode text in an encoding other than UTF-8. Return the text and a warning, or else None."""
     return None if has_ascii_format_signature(data) else decode_non_utf8(data)
 
 
@@ -350,11 +355,12 @@ def _url_from_windows_shortcut(data: bytes) -> str:
 
 def _url_from_webloc(data: bytes) -> str:
     try:
-        # It takes no XML that declares entities.
+        # plistlib refuses XML that declares entities.
         plist = plistlib.loads(data)
     except Exception:
-        # The file is anybody's, and it is told nowhere what the parser raises: ExpatError, KeyError,
-        # IndexError, LookupError for an encoding that nobody knows, and more. Then it is a file as any other.
+        # The file is untrusted, and the parser's exceptions are undocumented: ExpatError, KeyError,
+        # IndexError, LookupError for an unknown encoding, and more. After any of them it counts as an
+        # ordinary file.
         return ""
     address = plist.get(_SHORTCUT_URL_KEY) if isinstance(plist, dict) else None
     return address.strip() if isinstance(address, str) else ""

@@ -1,4 +1,8 @@
-"""Failed reads. An absent file restricts nothing, but an unreadable one might, so other files wait for it."""
+"""Handling of files that cannot be read.
+
+A missing file restricts nothing. An unreadable one might restrict the readers of other files, so their import
+waits for it.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ _MISSING_FILE_ERRNOS = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
 class suppress_missing:  # noqa: N801 - as `suppress`
-    """Skip the rest of a block if there is no such file. Any other OSError is raised, and names the file."""
+    """Context manager that skips the rest of its block if the file is missing or not a regular file.
+
+    Any other OSError is raised, and names the file.
+    """
 
     def __init__(self, path: Path | str) -> None:
         self._path = path
@@ -39,7 +46,7 @@ def file_exists(path: Path | str) -> bool:
 
 
 def check_downloaded(path: Path | str) -> None:
-    """Raise OSError if only a cloud folder's placeholder stands for a file."""
+    """Raise OSError if a file is not downloaded, and only a cloud service's placeholder exists."""
     name = os.path.split(path)[1]
     folder = str(path).removesuffix(name)
     if any(
@@ -65,7 +72,7 @@ def read_error(path: Path | str, reason: str) -> OSError:
 
 
 def find_read_error(error: Exception, path: Path) -> OSError | None:
-    """Find the failed read behind an error with the file at `path`."""
+    """Return the OSError that is or caused `error`, or None. Its file name defaults to `path`."""
     cause = error if isinstance(error, OSError) else error.__cause__
     if not isinstance(cause, OSError):
         return None
@@ -74,7 +81,7 @@ def find_read_error(error: Exception, path: Path) -> OSError | None:
 
 
 def unreadable_error(path: Path, error: OSError) -> CaptureError:
-    """Explain that a file cannot be read, or waits for the one that `error` names."""
+    """Build the error for a file that is unreadable, or that waits for the unreadable file in `error`."""
     name, failed_name = (
         os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path)
     )

@@ -84,6 +84,7 @@ def _read_cached(path: Path, mtime_ns: int, size: int) -> ExportManifest:
 
 
 def parse_manifest(data: bytes) -> ExportManifest:
+    """Parse the JSON of an export manifest. Return an empty manifest if it is damaged."""
     try:
         return from_json(ExportManifest, json.loads(data))
     except (ValueError, RecursionError, BadShape):
@@ -105,7 +106,7 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
     Raises:
         OSError: the manifest is unreadable, and the file itself names no readers.
     """
-    # Few folders have a note, and pathlib takes five times as long to tell.
+    # Few folders have a manifest, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK):
         return parsed
     manifest = (
@@ -124,7 +125,7 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
 
 
 def with_exported_fields(parsed: ParsedContent, fields: ExportedFields) -> ParsedContent:
-    """Give a file its exported fields, except for the audience."""
+    """Return a copy of a parsed file with its exported fields, except for the audience."""
     return replace(
         parsed,
         kind=ItemKind(fields.kind) if fields.kind in frozenset(ItemKind) else parsed.kind,

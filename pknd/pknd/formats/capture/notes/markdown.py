@@ -32,7 +32,7 @@ def capture_markdown(
     metadata = extract_metadata(front_matter, tags := hashtags(visible_body), possible_hashtags(body))
     readers, visible_front, hidden_links = metadata.readers, front_matter, set[str]()
     if visible_text != text:
-        # A comment may narrow the readers, and says nothing else.
+        # A hidden comment may narrow the audience, but sets no other metadata.
         visible_front = replace(read_front_matter(visible_text), body=visible_body)
         metadata = extract_metadata(visible_front, tags)
         hidden_links = set(possible_links(comments := "\n".join(comments_in(text))))

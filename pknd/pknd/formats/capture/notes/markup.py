@@ -73,7 +73,7 @@ def _parse_org_header(text: str) -> tuple[list[Field], int, str]:
             break
         offset = match.end()
     headings = list(_ORG_HEADING.finditer(text))
-    # With a second one they are sections.
+    # With a second heading, the headings begin sections and none is the title.
     if len(headings) != 1 or headings[0].start() != offset:
         return entries, offset, ""
     title = headings[0][1].strip()

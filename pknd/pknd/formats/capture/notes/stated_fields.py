@@ -22,7 +22,7 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
 
 _TITLE_FIELDS = ("title", "doctitle")
-# The first that can be read counts. `published` may be a date or a switch.
+# The first valid date counts. `published` may be a date or a boolean.
 _DATE_FIELDS = (
     *("dated", "date", "created", "createdat", "createdtime", "creationdate", "datecreated", "createddate"),
     *("publishdate", "publishedat", "published", "pubdate", "hugodate", "hugopublishdate", "revdate"),
@@ -206,9 +206,7 @@ def _duplicate_warnings(fields_by_name: dict[str, list[Field]]) -> Iterator[str]
 
 
 def with_metadata(parsed: ParsedContent, metadata: StatedMetadata) -> ParsedContent:
-    """Return a copy of a parsed file with the tags, date, audience and so on of its front matter
-    (`metadata`).
-    """
+    """Return a copy of a parsed file with the tags, date, audience and other fields of `metadata`."""
     parsed = with_readers(parsed, metadata.readers)
     return replace(
         parsed,

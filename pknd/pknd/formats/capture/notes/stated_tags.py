@@ -30,15 +30,12 @@ def tags_in_field(name: str, value: Value) -> Iterator[str]:
         yield from split_tags(value, is_single=name in _SINGLE_TAG_FIELDS)
         return
     for text in flatten_strings(value):
-        # A list parts its tags itself, yet some write `- a, b`.
+        # A list separates its tags by itself, yet some people write `- a, b`.
         yield from split_tags(text, is_single=True)
 
 
 def split_tags(text: str, *, is_single: bool = False) -> Iterator[str]:
-    """Split a string such as `a, b` or `#a #b` into tags.
-
-    `a b` is two tags, or a single one if `is_single`.
-    """
+    """Split a string such as `a, b` or `#a #b` into tags. `a b` is two tags, or one if `is_single`."""
     text = _WIKI_LINK_TAG.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")

@@ -1,4 +1,4 @@
-"""Titles that pkn makes of a text's first words."""
+"""Automatic titles, which pkn derives from a text's heading or first line."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ _CODE_BLOCK_KINDS = (StretchKind.FENCED, StretchKind.UNCLOSED, StretchKind.INDEN
 
 
 def derive_title(text: str) -> str:
-    """Make a title of a text's first line of prose, or else of its first code or picture."""
+    """Derive a title from a text's first line of prose, or else from its first code or picture."""
     return _truncate_title(
         first_prose_line(text) or first_line(plain_markdown(without_comments(text))) or _UNTITLED
     )
 
 
 def first_prose_line(text: str) -> str:
-    """Return the first line outside code blocks, as it is read; "" if there is none."""
+    """Return the first line outside code blocks as plain text, or "" if there is none."""
     visible_text = without_comments(text).replace("\r\n", "\n")
     blocks = [stretch for stretch in find_code(visible_text) if stretch.kind in _CODE_BLOCK_KINDS]
     return first_line(plain_prose(blank_stretches(visible_text, blocks, "\n")))
 
 
 def is_derived_title(title: str, text: str) -> bool:
-    """Tell whether pkn would make this title of a text, or releases up to 0.7 did."""
+    """Tell whether `title` is one that pkn derives from `text`, now or in releases up to 0.7."""
     visible_text = without_comments(text)
     raw_line_title = _truncate_title(first_line(visible_text, strip="#") or _UNTITLED)
     browser_title = first_line(plain_prose(visible_text)) or first_line(plain_markdown(visible_text))
@@ -40,12 +40,16 @@ def is_derived_title(title: str, text: str) -> bool:
 
 
 def update_derived_title(title: str, text: str) -> str:
-    """Let a title that pkn made follow a changed text. A heading that has only moved down stays the title."""
+    """Return the automatic title for a text that was edited. `title` is the one before the edit.
+
+    A heading that has only moved down stays the title.
+    """
     visible_text = without_comments(text)
     return title_heading(visible_text) or (title if _has_heading(visible_text, title) else derive_title(text))
 
 
 def normalise_title(title: str) -> str:
+    """Collapse a title's whitespace and clip it to the size limit, as it is stored."""
     return truncate_utf8(" ".join(title.split()), TITLE_BYTES)
 
 

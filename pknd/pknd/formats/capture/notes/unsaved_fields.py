@@ -46,6 +46,7 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
 
 
 def _attributes_set_by(field: Field) -> set[str]:
+    """Return the names of the metadata attributes that a field sets. An audience or a warning is "other"."""
     metadata, defaults = extract_metadata(FrontMatter([field], "")), extract_metadata(FrontMatter([], ""))
     attributes = {name for name in _METADATA_ATTRIBUTES if getattr(metadata, name) != getattr(defaults, name)}
     if (field.name, field.value) == ("kind", defaults.kind):

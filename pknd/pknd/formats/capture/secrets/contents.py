@@ -273,8 +273,8 @@ _MIN_VALUE_CHARS = 4
 def _find_secret_in_settings(text: str, *, is_truncated: bool, separators: str) -> str | None:
     """Return "passwords or tokens" if `text` is a configuration file that contains one, or else None.
 
-    `separators` are the allowed separators of name and value, such as "=:". `is_truncated` means that the
-    last line may be incomplete, so it is ignored.
+    `separators` may stand between a name and its value, such as "=:". `is_truncated` means that the last line
+    may be incomplete, so it is ignored.
     """
     if _NPM_CREDENTIAL.search(text):
         return CREDENTIALS

@@ -44,11 +44,15 @@ _FIGURE = re.compile(
 )
 _HEADING_WITHOUT_SPACE = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
 _MAX_DEPTH = 8
-"""Deeper blocks stay as written, since each level reads its lines again."""
+"""Limit on nested blocks. Deeper ones stay as written, since each level reads its lines again."""
 
 
 def convert_dialect(text: str, page: SourcePage) -> str:
-    """Translate a page whose code and hidden comments are masked."""
+    """Convert a page's callouts, tabs, classes and sized pictures to pkn's Markdown.
+
+    Code and hidden comments must be masked already. The text stays unchanged if the conversion would alter
+    what its comments hide.
+    """
     converted = "\n".join(_convert_blocks(text.split("\n"), 0))
     if page.site.generator is Generator.WIKI_JS:
         # Wiki.js does not show the heading above a set of tabs.
@@ -133,7 +137,7 @@ def _match_closing_lines(lines: Sequence[str]) -> dict[int, int]:
 
 
 def _convert_enclosed_block(opening: str, rest: Sequence[str], level: int) -> str:
-    """Translate a block whose last line closes it."""
+    """Convert a `:::` or `{% hint %}` block. `rest` has its lines after `opening`, with the closing line."""
     if colons := COLON_CALLOUT.fullmatch(opening):
         if colons[1] == "mermaid":
             return format_code_block(dedent("\n".join(rest[:-1])), "mermaid")
@@ -169,7 +173,7 @@ def _convert_block_body(lines: Sequence[str], level: int) -> str:
 
 
 def _outdent(line: str, width: int) -> str:
-    """Remove `width` columns of a margin. Tabs behind them stay, since they may be code."""
+    """Remove `width` columns of a line's indentation. Later tabs stay, since they may belong to code."""
     index = column = 0
     while column < width and index < len(line):
         column += 4 - column % 4 if line[index] == "\t" else 1

@@ -38,6 +38,8 @@ _DOCS_PATH_SETTING = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']
 
 
 class Generator(Enum):
+    """Program that builds or serves an imported site. `NONE` stands for a plain folder."""
+
     NONE = auto()
     GITBOOK = auto()
     WIKI = auto()  # GitHub's, GitLab's, Gollum's or that of Azure DevOps.
@@ -51,8 +53,7 @@ class Generator(Enum):
 class SiteLayout:
     """Folder layout and settings of a wiki or documentation site that is being imported.
 
-    `docs_folder` is the folder with the pages. `navigation_file` is the file that lists them, such as
-    `mkdocs.yml`.
+    `docs_folder` has the pages. `navigation_file` lists them, as `mkdocs.yml` does.
     """
 
     generator: Generator
@@ -150,7 +151,7 @@ def _detect_sphinx(top_folder: Path, docs_folder: Path, names: AbstractSet[str])
 
 
 def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
-    """Recognise the storage of Wiki.js, which has no settings, by the fields that begin each page."""
+    """Tell whether a folder holds Wiki.js pages, by their front matter. Wiki.js has no settings file."""
     pages = sorted(name for name in names if name.endswith(".md") and not name[:-3].isupper())
     heads = (read_site_file(folder / name, _SAMPLE_BYTES) for name in pages[:_SAMPLE_PAGES])
     return bool(pages) and all(map(_WIKI_JS_FIELDS.match, heads))
@@ -238,13 +239,11 @@ def _first_listed_path(folder: Path, names: AbstractSet[str], *candidates: str) 
 
 
 def _join_within(top_folder: Path, relative: str) -> Path:
-    """Join the folder `top_folder` and a path from a site's settings.
-
-    Return `top_folder` if the result is outside it.
-    """
+    """Join `top_folder` and a path from a site's settings. Return `top_folder` if that lies outside it."""
     return path if (path := join_normalised(top_folder, relative)).is_relative_to(top_folder) else top_folder
 
 
 def _find_setting(source: str, name: str) -> str:
+    """Return the quoted value of a setting in a JavaScript or Python file, or "" if there is none."""
     match = re.search(rf"""(?:^|[{{,])[ \t]*["']?{name}["']?\s*[:=]\s*["']([^"'\n]*)""", source, re.MULTILINE)
     return match[1] if match else ""

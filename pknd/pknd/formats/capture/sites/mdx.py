@@ -53,6 +53,8 @@ _MAX_DEPTH = 40
 
 
 class _OpenComponent(NamedTuple):
+    """JSX component whose closing tag has not been found yet."""
+
     name: str
     attributes: Mapping[str, str]
     part_index: int  # The number of its tag among the parts of the text.
@@ -75,7 +77,10 @@ def unwrap_mdx_blocks(text: str) -> str:
 
 
 def convert_mdx(text: str, page: SourcePage) -> str:
-    """Convert MDX to plain Markdown. Call `page.without_code` first, so that code samples stay unchanged."""
+    """Convert MDX to plain Markdown.
+
+    Call `page.mask_code_and_comments` first, so that code samples stay unchanged.
+    """
     imports = dict(_IMPORT.findall(text))
     text = replace_between(_IMPORT.sub("", text), _EXPORT, _EXPORT_END, lambda *_: "")
     parts: list[str] = []
@@ -106,7 +111,7 @@ def convert_mdx(text: str, page: SourcePage) -> str:
                 _indent_like_tag(_convert_component(name, component.attributes, body, imports, page), parts)
             )
         else:
-            # Without an end it stays as written, like <Name> in prose.
+            # A tag that is never closed stays as written, like <Name> in prose.
             if not tag[1] and len(open_components) < _MAX_DEPTH:
                 open_components.append(_OpenComponent(name, attributes, len(parts)))
                 open_counts[name] += 1
@@ -141,8 +146,7 @@ def _find_tab_attributes(
 ) -> Mapping[str, str]:
     """Find a `<TabItem>`'s label and other attributes in the `values` list of its parent `<Tabs>`.
 
-    `item_attributes` and `tabs_attributes` are the attributes of the two elements. Return `item_attributes`
-    if the list has no matching entry.
+    Return `item_attributes` if the list has no matching entry.
     """
     for entry in _TAB_ENTRY.findall(tabs_attributes.get("values", "")):
         attributes = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
@@ -152,10 +156,7 @@ def _find_tab_attributes(
 
 
 def _indent_like_tag(markdown: str, output_parts: list[str]) -> str:
-    """Indent `markdown` as deeply as the JSX tag that it replaces.
-
-    `output_parts` is the output up to that tag.
-    """
+    """Indent `markdown` as deeply as the JSX tag that it replaces. `output_parts` end before that tag."""
     margin = output_parts[-1].rpartition("\n")[2]
     first_line, newline, rest = markdown.partition("\n")
     return first_line + newline + (rest if margin.strip() else indent(rest, margin))

@@ -74,7 +74,7 @@ _MYST_SYNTAX = re.compile(
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
 _OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
 _ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
-"""A role's name, and the placeholder of its content."""
+"""Pattern for a role's name and the placeholder of its masked content."""
 _LABEL_LINES = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
 _BLOCK_BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
@@ -92,14 +92,15 @@ _MAX_DEPTH = 20
 
 
 def has_myst(text: str) -> bool:
-    # The first look is many times faster.
+    # The first check is many times faster.
     return bool((")=" in text or re.search(ROLE_PATTERN, text)) and _MYST_SYNTAX.search(text))
 
 
 def convert_directives(text: str, page: SourcePage, level: int = 0) -> str:
     """Convert MyST directives, such as `:::{note}`, to plain Markdown. `level` is the nesting depth.
 
-    A directive may look like a fenced code block, so call this before `page.without_code` hides those.
+    A directive may look like a fenced code block, so call this before `page.mask_code_and_comments` hides
+    those.
     """
     lines, output, index = text.split("\n"), [], 0
     directives = [_DIRECTIVE.fullmatch(line) for line in lines]
@@ -144,7 +145,7 @@ def _is_closing_fence(line: str, fence: str) -> bool:
 def convert_roles(text: str, page: SourcePage) -> str:
     """Convert MyST roles such as {ref}`intro` and labels such as `(intro)=` to Markdown. Drop `%` comments.
 
-    Call `page.without_code` first, so that code samples stay unchanged.
+    Call `page.mask_code_and_comments` first, so that code samples stay unchanged.
     """
 
     def convert_labels(match: re.Match[str]) -> str:

@@ -85,6 +85,8 @@ def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
 
 
 class _MenuReader:
+    """Reader of a site's menu in the format of its generator. It lists each page at most once."""
+
     def __init__(self, site: Site) -> None:
         self._site = site
         self._steps = 0
@@ -118,6 +120,7 @@ class _MenuReader:
             yield from self._read_folder(site.docs_folder, 0)
 
     def _exceeds_limits(self, depth: int) -> bool:
+        """Count one step of work, and tell whether the depth limit or the step limit is exceeded."""
         self._steps += 1
         return depth > _MAX_DEPTH or self._steps > _MAX_STEPS
 

@@ -18,7 +18,7 @@ _BUILD_FILE = re.compile(
     r"|[\w-]+\.config\.[cm]?[jt]s|(?:book|hugo|netlify|vercel|renovate|docfx)\.(?:json|toml|yaml)"
     r"|(?:_config|mkdocs)\.ya?ml|_redirects|_headers|CODEOWNERS|CNAME|robots\.txt|favicon\.ico"
 )
-"""Names that only tools use, whichever generator builds the site."""
+"""Pattern for file names that only tools use, whichever generator builds the site."""
 _TOOL_FILE = re.compile(
     r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
     r"|(?:Make|Brew|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
@@ -52,7 +52,7 @@ _THEME_FOLDERS_BY_MARKERS = {
     ("_config.yml", "_layouts", "_sass"): ("_layouts", "_includes", "_sass", "_plugins", "_site"),
     ("hugo.toml", "hugo.yaml", "archetypes/default.md"): ("layouts", "themes", "archetypes"),
 }
-"""The signs of a site's root, and the folders of its theme there."""
+"""Map from the files that mark a site's root to the theme folders in that root."""
 _SITE_ASSET_PATH = re.compile(
     r"(?:404|search)\.html|(?:redirects|search|manifest)\.json|(?:feed|sitemap)\.xml|robots\.txt"
     r"|admin/(?:index\.html|config\.yml)|scripts?/[^.]+|(?:.*/)?favicon.*(?<!\.md)"
@@ -117,7 +117,7 @@ def _is_theme_file(path: Path, layout: SiteLayout) -> bool:
 
 def _is_repository_root(folder: Path, layout: SiteLayout) -> bool:
     """Tell whether a folder is the top of the imported repository. A project below it may be an example."""
-    # A zip or a drop wraps it in one more folder.
+    # A zip file or a drag and drop wraps the repository in one more folder.
     is_top = folder == layout.top_folder or (
         folder.parent == layout.top_folder and len(list_folder_names(layout.top_folder)) == 1
     )
@@ -125,7 +125,10 @@ def _is_repository_root(folder: Path, layout: SiteLayout) -> bool:
 
 
 def _is_tool_file(path: Path, layout: SiteLayout) -> bool:
-    """Tell whether a repository runs a file: by its name, or by a `package.json` beside or just above it."""
+    """Tell whether a file is a repository's build tool or script.
+
+    Its name shows that, or a `package.json` beside it or one folder up that runs it.
+    """
     if _TOOL_FILE.fullmatch(path.name) and _is_repository_root(path.parent, layout):
         return True
     return path.suffix in _SCRIPT_SUFFIXES and any(
@@ -135,6 +138,7 @@ def _is_tool_file(path: Path, layout: SiteLayout) -> bool:
 
 
 def _package_script_words(folder: Path) -> set[str]:
+    """Return the words, such as file paths, in the `scripts` commands of a folder's `package.json`."""
     try:
         commands = " ".join(json.loads(read_site_file(folder / "package.json"))["scripts"].values())
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):

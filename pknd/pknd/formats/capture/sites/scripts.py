@@ -24,6 +24,8 @@ def parse_exported_value(source: str) -> Value:
 
 
 class _ScriptParser:
+    """Lenient parser of the strings, lists and objects that a JavaScript file assigns or exports."""
+
     def __init__(self, source: str) -> None:
         self._tokens = [token for token in _TOKEN.findall(source) if token]
         self._position = 0

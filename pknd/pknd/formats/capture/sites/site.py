@@ -40,6 +40,8 @@ _MAX_SAME_NAME_PAGES = 50
 
 
 class SiteLabel(NamedTuple):
+    """Target of a link label: the page that defines the label, and the heading that follows it."""
+
     page: Path
     heading: str
 
@@ -71,7 +73,10 @@ class Site:
 
     @cached_property
     def legacy_view(self) -> Site:
-        """The site as release 0.4 read it. That kept digests of its readings, and none of the files."""
+        """The site as release 0.4 read it.
+
+        That release stored digests of the converted pages, and none of the source files.
+        """
         layout = replace(self.layout, uses_file_name_titles=False, is_azure=False)
         if layout.was_plain_folder:
             layout = SiteLayout(Generator.NONE, self.root, self.root)
@@ -106,7 +111,7 @@ class Site:
 
     @cached_property
     def title_counts(self) -> Counter[str]:
-        """The number of pages that begin with each heading."""
+        """Map from each heading to the number of pages that begin with it."""
         return Counter(
             leading_heading(read_front_matter(read_site_file(path)).body)[1] for path in self.pages
         )
@@ -128,6 +133,10 @@ class Site:
         return file_name_as_title(path) if path in self.pages else path.name
 
     def may_quote(self, path: Path) -> bool:
+        """Tell whether other pages may show a page's title or headings.
+
+        The page must be part of the import, not excluded by the site, and without a restricted audience.
+        """
         is_published = path.is_relative_to(self.root) and path in self.pages and not self.excludes(path)
         return is_published and self.pages[path].title is not None
 
@@ -233,7 +242,7 @@ class Site:
 
     @cached_property
     def _files_by_key(self) -> dict[str, Path]:
-        # Of `a.md` and `a.html` the page wins.
+        # If both `a.md` and `a.html` exist, the Markdown page wins.
         return {_lookup_key(path.as_posix()): path for path in (*sorted(self.files), *reversed(self.pages))}
 
     @cached_property

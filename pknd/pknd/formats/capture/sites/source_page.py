@@ -33,7 +33,7 @@ _SITE_TAG_PREFIXES = ("<", "{%", "{{<", "{{%", "///", ":::")
 _SITE_BLOCK = re.compile(
     r"\n(?:[ \t>\ufeff]*+<|\{%|\{\{[<%]|///|:::|(?=[ >]{4}|[ >]*\t)[ \t>*+\d.)-]*+(?:```|~~~|:::|\$\$))"
 )
-"""A tag, or a fence that its indentation may hide from the renderer."""
+"""Pattern for a tag, or for a code fence whose indentation may hide it from the renderer."""
 _UNINDENTED_LINE = re.compile(r"(?m)^\S")
 _MASK_PLACEHOLDER = re.compile("\0(-?[0-9]+)\0")
 """Pattern for masked text's placeholders. The `-N` form is a blank code line, indented like its fence."""
@@ -60,6 +60,7 @@ class SourcePage:
         return f"[{link_text or escape_markdown(self.site.link_title(target))}]({href}{fragment and '#'}{fragment})"
 
     def drop_comment(self, comment: str) -> str:
+        """Record a template comment as omitted, and return "" as its replacement."""
         self.omissions.append((COMMENT_OMISSION, ""))
         self.comments.append(self.unmask(comment))
         return ""
@@ -129,9 +130,9 @@ class SourcePage:
 
 
 def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
-    """List a page's code. Generators read Markdown also within their tags, where it may be indented."""
+    """List a page's code as generators see it. They read Markdown in their tags, even if indented."""
     if has_indented_code and not _SITE_BLOCK.search(f"\n{text}"):
-        # Both readings agree, and the import has made this one already.
+        # The generator and the renderer agree on this text, and the import has already scanned it this way.
         return find_code(text)
     indented_code, offset, is_in_tag = [], 0, False
     for code in find_code(text) if has_indented_code and ("    " in text or "\t" in text) else ():
@@ -145,7 +146,10 @@ def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
 
 
 def find_fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
-    """Map each line that opens fenced code to the line behind the code, and the line behind the block."""
+    """Map the index of each opening code fence to the end of its code and the end of its block.
+
+    Both ends are exclusive line indexes. They are equal if the closing fence is missing.
+    """
     blocks, opening_line, offset = {}, 0, 0
     for begin, end, kind in _find_site_code(text, has_indented_code=False):
         if kind in (StretchKind.FENCED, StretchKind.UNCLOSED):

@@ -27,6 +27,7 @@ from pknd.formats.capture.syntax.headings import leading_heading
 EXCLUDE_SETTINGS = ("exclude_docs", "draft_docs")
 """The settings by which MkDocs leaves out pages."""
 FILES_WITH_EXCLUDES = ("mkdocs.yml", "mkdocs.yaml", "conf.py")
+"""Names of the configuration files that can exclude pages from a site."""
 
 
 def read_site_file(path: Path, max_bytes: int = REFERENCE_ABOVE_BYTES, *, strict: bool = False) -> str:

@@ -92,6 +92,8 @@ def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
 
 
 def include_snippets(text: str, page: SourcePage) -> str:
+    """Replace each `--8<-- "file"` line of MkDocs with that file's text. Report those that fail."""
+
     def include_snippet(match: re.Match[str]) -> str:
         if (included := page.include(match[2])) is None:
             page.omissions.append((TEMPLATE_OMISSION, "--8<--"))

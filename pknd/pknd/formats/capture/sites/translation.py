@@ -21,7 +21,10 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import LinkForm, find_links, links_of, possible_links
 
 _GENERATOR_SYNTAX_HINTS = ("{", ")=", "@site/", "@theme/", "8<")
-"""Hints of generator syntax. Without a site or a former address, a `.md` file is converted only with one."""
+"""Strings that hint at a generator's syntax.
+
+Without a site or a former address, a `.md` file is converted only if it has such a hint.
+"""
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
 _LEADING_HEADING = re.compile(r"\s*#+ [^\r\n]*")
 _LINE_ENDS = "\r\n"
@@ -61,6 +64,8 @@ def translate_page(parsed: ParsedContent, path: Path, site: Site, label: str = "
 
 
 class _PageTranslator:
+    """Converter of one page and of the files that it includes, within the limits on includes."""
+
     def __init__(self, site: Site, path: Path) -> None:
         self.page = SourcePage(site, path, self._include)
         self._include_stack: list[Path] = []
@@ -179,9 +184,10 @@ def _with_converted_text(
 
 
 def _with_site_title(parsed: ParsedContent, text: str, path: Path, site: Site, label: str) -> ParsedContent:
+    """Return a copy of a parsed page whose title is its heading, its menu `label` or its file name."""
     level, heading = leading_heading(visible_text := without_comments(text))
     if site.layout.uses_file_name_titles:
-        # A heading with the same words has the signs that a file name cannot have.
+        # Prefer a heading with the same words, since it has the punctuation that a file name cannot have.
         title = (
             heading
             if _folded_alphanumerics(heading) == _folded_alphanumerics(file_name_as_title(path))

@@ -1,7 +1,7 @@
 """Division of Markdown into its innermost blocks, by the rules of the renderer.
 
 The renderer's own parser would slow an import by two fifths, gives no offsets, and takes minutes for some
-texts. `tests/pknd/formats/html/test_one_reading.py` holds the two together.
+texts. `tests/pknd/formats/html/test_one_reading.py` checks that the two agree.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.elements import BLOCK_TAG, TAG, is_markup
 
 
 class StretchKind(Enum):
-    """Kind of a stretch of text."""
+    """Kind of a `Stretch` of Markdown text, such as prose, HTML or fenced code."""
 
     PROSE = auto()
     HTML = auto()
@@ -33,6 +33,8 @@ class StretchKind(Enum):
 
 
 class Stretch(NamedTuple):
+    """Range of a text, from the offset `begin` up to `end`, and the kind of its content."""
+
     begin: int
     end: int
     kind: StretchKind
@@ -66,26 +68,28 @@ _FRONT_MATTER_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.c
 _MAX_DEPTH = 60
 """Limit on nested containers. The renderer shows a deeper text as it was written."""
 _MAX_HEADING_LINES = 4
-"""How far below a term an underline is looked for, which would make it a heading."""
+"""Number of lines to search below a definition term for an underline, which would make it a heading."""
 _MAX_FAILED_SEARCHES = 8
 """Limit on searches for the end of a block that has none. Each may read the whole text."""
 
 
 def with_line_feeds(text: str) -> str:
-    """End each line with a line feed. All offsets stay the same."""
+    """Replace CR and CRLF line ends with line feeds. A space pads each CRLF, so offsets stay the same."""
     return text.replace("\r\n", " \n").replace("\r", "\n") if "\r" in text else text
 
 
 def split_blocks(text: str, closed_tags: frozenset[str], *, has_indented_code: bool) -> Iterator[Stretch]:
     """Yield the blocks of a text as whole lines. Each cell of a table is a block.
 
-    `closed_tags` has the text's `closed_elements`. Without `has_indented_code`, no indentation makes code,
-    as in MDX.
+    `closed_tags` is the result of `closed_elements` for the text. Without `has_indented_code`, indentation
+    never makes code, as in MDX.
     """
     return _BlockReader(text, closed_tags, 4 if has_indented_code else len(text) + 1).blocks()
 
 
 class _BlockReader:
+    """Line-by-line parser of Markdown blocks. It tracks the open containers, such as list items."""
+
     def __init__(self, text: str, closed_tags: frozenset[str], code_indent: int) -> None:
         self._text, self._closed_tags, self._code_indent = text, closed_tags, code_indent
         lines = with_line_feeds(text).removeprefix("\ufeff").split("\n")
@@ -147,7 +151,10 @@ class _BlockReader:
         return len(self._containers), rest
 
     def _blank_line_depth(self, line_index: int, depth: int) -> int:
-        """Count the containers that a line continues which is blank from `depth` on. It ends a quotation."""
+        """Count the open containers that continue through a line that is blank from `depth` on.
+
+        Such a line ends a quotation.
+        """
         continued_depth = (self._containers + _QUOTE_MARK).index(_QUOTE_MARK, depth)
         if _ADMONITION_MARK not in self._containers or self._lines[line_index - 1].strip("> "):
             return continued_depth
@@ -173,7 +180,7 @@ class _BlockReader:
         return rest if depth == len(self._containers) else None
 
     def _strip_indent(self, rest: str) -> str:
-        """Remove a line's indentation, unless that makes it code."""
+        """Remove a line's indentation, unless it is deep enough to make the line code."""
         content = rest.lstrip(" ")
         return content if len(rest) - len(content) < self._code_indent else rest
 
@@ -205,7 +212,7 @@ class _BlockReader:
         return rest
 
     def _read_block(self, line_index: int, rest: str) -> tuple[int, StretchKind]:
-        """Read the block that begins on a line. Return the number of the line behind it, and its kind."""
+        """Read the block that begins on a line. Return the index of the line after it, and its kind."""
         content, end = self._strip_indent(rest), line_index + 1
         if content[0] == " ":
             while (line := self._line_in_container(self._next_nonblank_line(end))) and self._strip_indent(
@@ -376,7 +383,7 @@ class _BlockReader:
         return line_index
 
     def _find_block_end(self, line_index: int, closing: re.Pattern[str]) -> int | None:
-        """Find the line behind the next one that closes a block."""
+        """Return the index of the line after the next one that matches `closing`, or else None."""
         while (
             self._failed_searches < _MAX_FAILED_SEARCHES
             and (line := self._line_in_container(line_index)) is not None

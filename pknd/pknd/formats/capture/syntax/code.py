@@ -1,4 +1,4 @@
-"""The code in a text. Nothing in it counts as a link, a tag, a mention or a site's syntax."""
+"""Detection of the code in a text. Nothing in code counts as a link, a tag, a mention or a site's syntax."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ CODE_MARKS = ("`", "~~~", "$", ":::")
 _CODE_HINTS = (*CODE_MARKS, "    ", "\t")
 _INLINE_SPECIAL_CHAR = re.compile(r"[\\`$<\[\]]")
 _PLAIN_PROSE = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
-"""Prose with nothing but simple links, as most is."""
+"""Pattern for prose with no markup to scan but simple links. Most prose matches it."""
 _BACKTICKS = re.compile("`+")
 _AUTOLINK = re.compile(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
 _LINK_TARGET = re.compile(
@@ -58,14 +58,17 @@ _HTML_START = lazy_pattern(
 
 
 def find_non_prose(text: str, *, has_indented_code: bool = True) -> list[Stretch]:
-    """List all that the renderer does not read as prose, in order. MDX has no indented code."""
+    """List the stretches that the renderer does not read as prose, such as code and HTML, in order.
+
+    For MDX, which has no indented code, `has_indented_code` is false.
+    """
     return cached_scan(_scan_non_prose, text, has_indented_code)
 
 
 def _scan_non_prose(raw_text: str, has_indented_code: bool) -> list[Stretch]:
     text, stretches = with_line_feeds(raw_text), list[Stretch]()
     closed_tags = closed_elements(text)
-    # HTML is indented for its writer's eyes.
+    # In HTML, indentation is only layout and makes no code.
     for block in split_blocks(
         raw_text, closed_tags, has_indented_code=has_indented_code and not _is_html(text)
     ):
@@ -94,9 +97,10 @@ def find_inline_code(text: str, begin: int, end: int) -> list[Stretch]:
 
 
 def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_code: bool = False) -> str:
-    """Overwrite a text's `code`, by default all of it. Lines end with line feeds, and offsets stay the same.
+    """Overwrite a text's code with backticks: the stretches `code`, or by default all that is found.
 
-    `keep_html_code` spares `<pre>` and `<code>`, in which links work.
+    Lines then end with line feeds, and offsets stay the same. `keep_html_code` spares `<pre>` and `<code>`,
+    in which links work.
     """
     text = blank_stretches(with_line_feeds(text), find_code(text) if code is None else code)
     for marker, begin, end in (
@@ -108,7 +112,10 @@ def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_
 
 
 def blank_stretches(text: str, stretches: Iterable[Stretch], filler: str = "`") -> str:
-    """Overwrite stretches. Backticks are neither space nor a part of a word."""
+    """Overwrite stretches of a text with `filler`, so that offsets stay the same.
+
+    The default is a backtick, since that is neither a space nor a part of a word.
+    """
     parts, offset = [], 0
     for begin, end, _ in stretches:
         parts += [text[offset:begin], filler * (end - begin)]
@@ -131,7 +138,10 @@ def _find_sections(text: str, begin: re.Pattern[str], end: re.Pattern[str]) -> I
 
 
 def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> Iterator[Stretch]:
-    """Read a paragraph from left to right, since the first sign decides what the later ones mean."""
+    """Yield the inline code, formulas, HTML tags and literal link characters of a paragraph.
+
+    The scan goes from left to right, since the first special character decides what the later ones mean.
+    """
     offset, end = block.begin, block.end
     run_ends_by_length = defaultdict[int, list[int]](list)
     for run in _BACKTICKS.finditer(text, offset, end):

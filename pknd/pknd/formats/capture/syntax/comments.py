@@ -2,9 +2,9 @@
 
 Other people receive a text without these comments. See SPEC, Records, Hidden comments.
 
-A comment is shared as code only if two readings agree. `code.py` has the renderer's. The scanner here sees
-the text as its author may: a backtick or a fence within a comment opens no code behind it. Released versions
-hid what this scanner finds, so it must never find less.
+A comment is shared as code only if two parsers agree that it is code. One is `code.py`, which follows the
+renderer. The scanner here sees the text as its author may: a backtick or a fence within a comment opens no
+code after it. Released versions hid what this scanner finds, so it must never find less.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _MARGIN = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
 # Four in a row end one comment and begin the next. Other runs are ornaments.
 _PERCENT_DELIMITER = r"(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])"
 _TOKEN = lazy_pattern(
-    # The first look spares most characters the other tries.
+    # The lookahead spares most characters the other alternatives.
     r"(?:^|(?=[\\\]`<{%]))(?:"
     rf"^(?P<margin>{_MARGIN})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"
     r"|^(?P<indent>[ \t]++)(?=\S)"
@@ -84,7 +84,7 @@ def _markdown_comment_spans(text: str) -> list[Span]:
     ):
         return spans
     candidates = _CommentScanner(prose, skip_code=False).find_comments()
-    # An open mark in doubtful code must not take the rest of the page along.
+    # An unclosed comment in what may be code must not hide the rest of the page.
     closed_spans = (span for span in candidates if rest.endswith(("%%", "-->"), span[0] + 2, span[1]))
     removed_totals = [0, *accumulate(end - begin for begin, end in spans)]
     cut_offsets = [
@@ -101,7 +101,10 @@ def _markdown_comment_spans(text: str) -> list[Span]:
 
 
 def legacy_comment_spans(text: str) -> list[Span]:
-    """Find the comments that pkn 0.4.0 saw in Markdown. It knew no batch loops, and no lone CR."""
+    """Find the comments that pkn 0.4.0 saw in Markdown.
+
+    That release recognised neither the `%%i` loops of Windows batch files nor a lone CR as a line end.
+    """
     return (
         _spans_to_remove(text, _CommentScanner(text, skip_batch_loops=False).find_comments())
         if _has_comment_opener(text)
@@ -227,7 +230,10 @@ class _CommentScanner:
         return None
 
     def _is_in_batch_loop(self, offset: int) -> bool:
-        """Tell whether a `%%` begins a loop's variable. Any other mark in the paragraph rules that out."""
+        """Tell whether the `%%` at `offset` begins a loop variable of a Windows batch file, such as `%%i`.
+
+        Any other kind of `%%` in the paragraph rules that out.
+        """
         if _BATCH_LOOP_VARIABLE.match(self._text, offset) and _BATCH_LOOP_START.search(
             self._text, max(0, offset - _LOOKBEHIND_CHARS), offset
         ):
@@ -236,9 +242,7 @@ class _CommentScanner:
         return offset < self._loop_end
 
     def _find_closing_percents(self, offset: int, limit: int) -> int | None:
-        """Return the offset of the `%%` that closes a comment, searching from `offset` to `limit`, or
-        None.
-        """
+        """Return the position of the `%%` that closes a comment, between `offset` and `limit`, or None."""
         while self._budget > 0:  # Skip over code only while the work limit lasts.
             token = _TOKEN.search(self._text, offset, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - offset)

@@ -1,4 +1,4 @@
-"""Marks that git and other tools leave in a text after a failed merge."""
+"""Detection of the conflict marks that git and other tools leave in a text after a failed merge."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _JUJUTSU_MARK = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNO
 
 
 def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
-    """Tell whether a text has an unresolved conflict. A note may quote one in code."""
+    """Tell whether a text has an unresolved merge conflict. With `is_note`, one quoted in code is ignored."""
     if "<<<<<<<" not in text:
         return False
     text = text.removeprefix("\ufeff")

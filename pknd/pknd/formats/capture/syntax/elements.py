@@ -1,4 +1,4 @@
-"""Rule that tells HTML in Markdown from words in angle brackets, such as `ssh <user>@<host>`."""
+"""Rule that distinguishes HTML in Markdown from words in angle brackets, such as `ssh <user>@<host>`."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _END_TAG = re.compile(rf"</({_AMBIGUOUS_TAGS})\s*>", re.IGNORECASE | re.ASCII)
 
 
 def closed_elements(text: str) -> frozenset[str]:
-    """List the elements that could be placeholders, but have an end tag in the text."""
+    """List the element names that could be placeholders, like `<path>`, but have an end tag in the text."""
     return frozenset(name.lower() for name in _END_TAG.findall(text))
 
 

@@ -1,4 +1,4 @@
-"""Decoding of HTML's character references in texts that others may have written."""
+"""Decoding of HTML character references in untrusted texts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _HUGE_NUMBER = re.compile(r"&#[0-9]{99,};?")
 
 
 def unescape(text: str) -> str:
-    """Decode like `html.unescape`, which raises ValueError for a number with thousands of digits."""
+    """Decode like `html.unescape`, but without its ValueError for a number with thousands of digits."""
     try:
         return html.unescape(text)  # noqa: TID251
     except ValueError:

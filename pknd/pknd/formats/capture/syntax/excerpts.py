@@ -15,11 +15,9 @@ _BRACKETED_TEXT = re.compile(r"\[([^\[\]]+)\]")
 _LINK_DEFINITION = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW_MARKDOWN = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _RAW_MARKDOWN_CHARS = "][*`<#"
-"""Characters of which every `_RAW_MARKDOWN` match contains one.
-
-Checking for them first is ten times faster.
-"""
+"""Every `_RAW_MARKDOWN` match has one of these characters. Checking for them first is ten times faster."""
 _FLATTENED_BLOCK_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
+"""Marks of headings, callouts, fences and tables in an excerpt whose lines were joined."""
 
 
 def markdown_excerpt(text: str, title: str) -> str:

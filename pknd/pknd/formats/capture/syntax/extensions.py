@@ -11,26 +11,27 @@ _CALLOUT_KINDS_BY_TONE = {
     "warning": "warning important caution attention danger error bug failure fail missing",
 }
 CALLOUT_TONES = {kind: tone for tone, kinds in _CALLOUT_KINDS_BY_TONE.items() for kind in kinds.split()}
+"""Style ("note", "tip" or "warning") of each kind of callout."""
 COLON_CALLOUT = re.compile(r":{3,} *\{?(?:\.callout-)?(\w+)\}?(?:\[(.*)\](?:\{[^{}]*\})?| +(.*))?")
 COLON_DIAGRAM = re.compile(r":{3,} *mermaid")
 CONTENT_TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
 MARKDOWN_ELEMENT = re.compile(r"""<[a-z]++(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
 WIKI_LINK = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
 LINK_DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
-"""It makes an ordinary link of [[1]], as in web pages clipped from Wikipedia."""
+"""Link target in round brackets. It makes [[1]] an ordinary link, as in pages clipped from Wikipedia."""
 SHELL_VARIABLES = re.compile(
     r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]\w*(?=/\$)|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w|(?<=/\$)[a-z])"
 )
-"""`$HOME/$USER`, up to the second dollar sign."""
+"""Shell variables that look like a formula, such as `$HOME/$USER`, up to the second dollar sign."""
 _URL_START = re.compile(r"https?://|\bwww\.")
 _WORD = re.compile(r"[^\s<>()\[\]`]*")
 MARKUP_IN_URL = re.compile(r"(?:_++|\*|\$)(?=[./=&-]?[A-Za-z0-9])")
 _URL_LOOKBACK_CHARS = 500
-"""How far before a sign its address may begin."""
+"""Number of characters before an offset that are searched for the start of a URL."""
 
 
 def is_in_url(text: str, offset: int) -> bool:
-    """Tell whether an offset lies in a bare web address, where `MARKUP_IN_URL` are text."""
+    """Tell whether an offset lies in a bare URL, where `_`, `*` and `$` (`MARKUP_IN_URL`) are plain text."""
     before = text[max(offset - _URL_LOOKBACK_CHARS, 0) : offset]
     word = _WORD.match(before[::-1]) if "://" in before or "www." in before else None
     return word is not None and _URL_START.search(text, offset - word.end(), offset) is not None

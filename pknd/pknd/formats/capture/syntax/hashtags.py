@@ -17,7 +17,7 @@ _TAG_CHAR = (
     r"\u3000-\u303f\uff01-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65]"
 )
 _HASHTAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_TAG_CHAR}|\.(?=[a-z]))++))")
-# Quick first look: the search for a plain first character is fast.
+# Quick test before the full search. A pattern with a literal first character is fast.
 _POSSIBLE_HASHTAG = re.compile(r"#(?<![^\s\ufeff]#)[^\s#]")
 _LINK_OR_ANCHOR = re.compile(
     r'(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? (?:[\w-]+="[^"\n]*" )?#[^{}\n]*+\}'
@@ -59,11 +59,12 @@ def possible_hashtags(body: str) -> list[str]:
 
 
 def raw_hashtags(text: str) -> list[str]:
-    """List all that looks like a hashtag, wherever it stands."""
+    """List everything that looks like a hashtag, also in code and comments."""
     return _tags_in(_HASH_AFTER_MARKUP.sub(" #", text))
 
 
 def _deliberate_code(body: str) -> Iterator[Stretch]:
+    """Yield the code that the author wrote on purpose, not by a stray backtick, fence or indentation."""
     text, code_ranges = with_line_feeds(body), find_code(body)
     kinds = {code.kind for code in code_ranges}
     # In a list, one level too many makes code.

@@ -28,7 +28,7 @@ _TITLE = re.compile(
     r"<title(?=[\s/>])" + _ATTRIBUTES + r"(?:(?<=/>)|([^<]*+(?><(?!/title[\s/>])[^<]*+)*+)(?:</[^>]*+>|\Z))",
     re.IGNORECASE,
 )
-# Tags of elements within a line: they part no words.
+# Tags of inline elements, which do not separate words.
 _INLINE_TAG = lazy_pattern(
     r"</?(?:a|abbr|acronym|b|bdi|bdo|big|cite|code|data|del|dfn|em|font|i|ins|kbd|label|mark|math|mfrac|mi|mn|mo"
     r"|mrow|msub|msup|nobr|q|rp|rt|ruby|s|samp|small|span|strike|strong|sub|sup|time|tspan|tt|u|var|wbr)(?=[\s/>])"

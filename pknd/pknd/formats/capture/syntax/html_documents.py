@@ -81,6 +81,8 @@ def clear_hidden(root: Element) -> None:
 
 
 class _DocumentConverter(MarkdownConverter):
+    """Converter of a whole HTML document to Markdown, which keeps its tables, anchors and callouts."""
+
     def __init__(self, root: Element, replace: ReplaceHook) -> None:
         super().__init__(replace, is_foreign=True)
         self._escape = escape_document_text

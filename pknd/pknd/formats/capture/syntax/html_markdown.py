@@ -53,6 +53,8 @@ ReplaceHook = Callable[[Element], str | None]
 
 
 class BlockKind(Enum):
+    """Kind of a Markdown block, which decides how it is separated from a neighbour of the same kind."""
+
     LINE = 1
     PARAGRAPH = 2
     ITEM = 3
@@ -60,6 +62,8 @@ class BlockKind(Enum):
 
 @value_class
 class Block:
+    """Block of converted Markdown: a line, a paragraph or list items."""
+
     text: str
     kind: BlockKind = BlockKind.PARAGRAPH
 
@@ -95,7 +99,8 @@ def markdown_of_element(
 ) -> str:
     """Convert a parsed HTML element to Markdown. `replace` may return custom Markdown for an inner element.
 
-    Text such as "- milk" becomes a Markdown list. Set `is_foreign` for other people's HTML, to escape it.
+    Text such as "- milk" becomes a Markdown list. Set `is_foreign` for other people's HTML, to escape such
+    text.
     """
     return join_blocks(MarkdownConverter(replace, is_foreign=is_foreign).convert_blocks(element, 0))
 
@@ -134,6 +139,7 @@ class MarkdownConverter:
         return ""
 
     def _finish_text(self, text: str) -> str:
+        """Return a block's text unchanged. Subclasses post-process it here."""
         return text
 
     def _is_too_deep(self, level: int) -> bool:
@@ -143,6 +149,7 @@ class MarkdownConverter:
         return join_blocks(self.convert_blocks(element, level, BlockKind.LINE))
 
     def _convert_content(self, element: Element, level: int) -> str:
+        """Convert an element's text and children to inline Markdown."""
         return _join_inline(self._inline_parts(element, level))
 
     def convert_blocks(
@@ -207,7 +214,7 @@ class MarkdownConverter:
             text = join_blocks(self.convert_blocks(element, level))
             return [Block(as_blockquote(text))] if text else []
         if name == "div":
-            # An editor's lines; an empty one parts paragraphs.
+            # Editors write each line as a `div`. An empty one separates paragraphs.
             return self.convert_blocks(element, level, BlockKind.LINE) or [Block("")]
         return self.convert_blocks(element, level)
 

@@ -31,7 +31,7 @@ _INLINE_TARGET = re.compile(
     rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MAX_TARGET_CHARS}}}+\)){{1,{_MAX_TARGET_CHARS}}}+)"
     r'(?:\n[\s>]{0,99}+(?:"[^"]{0,999}+" *)?)?\))'
 )
-# What may stand behind a target: a title, or the size of a picture.
+# A title or the size of a picture, which may follow a target.
 _TRAILING_TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
 _PICTURE_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
 _LINK_DEFINITION = re.compile(
@@ -100,7 +100,7 @@ def links_of(body: str) -> tuple[str, ...]:
 
 
 def possible_links(body: str) -> tuple[str, ...]:
-    """List the distinct targets of all that looks like a link, also in code."""
+    """List the distinct targets of everything that looks like a link, also in code."""
     return _distinct_targets(body, _all_links(with_line_feeds(body)) if _may_have_links(body) else ())
 
 
@@ -118,14 +118,14 @@ def find_links(body: str) -> list[FoundLink]:
 
 
 def _may_have_links_in_code(body: str) -> bool:
-    """Tell whether code must be looked for. A site's page comes with its code masked, but still indented."""
+    """Tell whether a text's code may hold links. A site's page has its code masked, but still indented."""
     return any(mark in body for mark in CODE_MARKS) or _may_have_links(
         "\n".join([line for line in body.split("\n") if "    " in line or "\t" in line])
     )
 
 
 def _is_target_intact(link: FoundLink, body: str) -> bool:
-    """Tell whether no code was overwritten in a link's target."""
+    """Tell whether a link's target is unchanged by the masking of code."""
     return link.target.count("`") <= body.count("`", link.begin, link.end)
 
 
@@ -133,7 +133,7 @@ def _distinct_targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
     front_matter = _FRONT_MATTER.match(with_line_feeds(body[:_MAX_FRONT_MATTER_CHARS]))
     targets = _FILE_FIELD.findall(front_matter[2]) if front_matter else []
     targets += [_resolve_template(link.target) for link in sorted(links, key=lambda link: link[:2])]
-    # What a template writes is told by the template.
+    # Targets that are still template tags are left out, since only the template knows their value.
     return tuple(
         dict.fromkeys(target for target in targets if target and not target.startswith(_TEMPLATE_OPENERS))
     )
@@ -202,8 +202,8 @@ def _resolve_template(target: str) -> str:
 
 
 def _may_have_links(body: str) -> bool:
-    # Looked for plainly first: most texts have none, and expressions try every character.
-    # A single character is found many times faster than two.
+    # Substring tests come first, because most texts have no link and patterns try every character. A single
+    # character is found many times faster than two.
     return any(hint[-1] in body and hint[0] in body and hint in body for hint in _LINK_HINTS)
 
 

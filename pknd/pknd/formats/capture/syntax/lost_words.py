@@ -12,18 +12,18 @@ from pknd.formats.capture.syntax.html_documents import is_hidden
 from pknd.formats.capture.syntax.html_markdown import INVISIBLE_ELEMENTS, Element, tag_name
 
 _MEDIA_ELEMENTS = ("video", "audio")
-"""Their text is for browsers that cannot play them."""
+"""Elements whose text is only a fallback for browsers that cannot play them."""
 _WORD = re.compile(r"[^\W\d_]+|\d+")
 _MAX_SEARCHED_CHARS = 100_000_000
 """Limit on the characters that one comparison searches, which takes under a second."""
 _MAX_TEXT_CHARS = 4_000_000
-"""A longer text is not compared, since the lists of its words would take hundreds of megabytes."""
+"""Limit on a compared text. The word lists of a longer one would take hundreds of megabytes."""
 _MAX_LOST_WORDS, _MAX_WORD_CHARS = 8, 30
-"""So much lets the user find the place."""
+"""Limits on the reported words, which suffice for the user to find the place."""
 
 
 def displayed_text(root: Element | None, is_skipped: Callable[[Element], bool] = lambda _: False) -> str:
-    """Gather the text that a browser shows of an HTML document, wherever it stands."""
+    """Collect all the text that a browser displays of an HTML document, text fields included."""
     from lxml import etree
 
     if root is None:
@@ -50,7 +50,7 @@ def words_in(text: str) -> list[str]:
 
 
 def lost_words(before: str, after: str) -> tuple[str, ...]:
-    """List the first words that are rarer after a conversion than before it."""
+    """List the first few words that occur less often after a conversion than before it."""
     if not before or max(len(before), len(after)) > _MAX_TEXT_CHARS:
         return ()
     old_words, new_words = words_in(before), words_in(after)

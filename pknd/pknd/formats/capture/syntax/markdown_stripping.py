@@ -18,7 +18,7 @@ _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], s
 
 _LINK_TARGET = r"\((?>[^()\n]++|\([^()\n]*+\))*+(?:\)|\Z)"
 _LINK_TEXT = r"((?>[^\[\]]++|\[[^\[\]]*+\])*+)"
-# Only elements of HTML: the <T> of Vec<T> is none.
+# Only HTML elements are listed, so the <T> of Vec<T> stays.
 _INLINE_TAGS = "a|abbr|b|big|cite|code|del|em|font|i|ins|kbd|mark|s|samp|small|span|strong|sub|sup|tt|u|var"
 _SEPARATING_TAGS = (
     "aside|audio|blockquote|br|center|dd|details|div|dl|dt|figcaption|figure|h[1-6]|hr|iframe|img|li|ol|p"
@@ -68,14 +68,14 @@ _AMBIGUOUS_RULES: Sequence[_Rule] = (
     ("|", re.compile(r"(?<=\s)\|(?=\s)"), " "),
     ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
 )
-"""Signs that may be syntax. An excerpt keeps them, and a search for words looks past them."""
+"""Rules for characters that may or may not be syntax. Excerpts keep them, and searches ignore them."""
 _SEARCH_RULES: Sequence[_Rule] = (
     # A picture in the web is shown as a link with its words.
     ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
     ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
     *_INLINE_RULES,
     *_AMBIGUOUS_RULES,
-    # The other half of these stands in another passage, or they stand within a word.
+    # Leftover markup whose other half is in another passage, or that stands inside a word.
     ("](", re.compile(rf"\]{_LINK_TARGET}"), ""),
     ("<", _INLINE_TAG_PATTERN, ""),
     ("", re.compile(r"[\[\]*]"), ""),
@@ -86,11 +86,11 @@ _WORD_CHANGING_MARKUP = re.compile(
     r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
     rf"|(?<=<)(?:[!/]|(?:{_INLINE_TAGS}|{_SEPARATING_TAGS}|wbr)[\s/>]))"
 )
-"""Markup that has words of its own, or stands within a word."""
+"""Markup that adds words of its own, such as a link's target, or that stands inside a word."""
 _ESCAPED_CHAR = re.compile(r"\\([!-/:-@\[-`{-~])")
 _SYNTAX_CHARS = "!#*+-:<=>[\\]^_`{|~"
 _MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS)))
-"""Unicode's noncharacters. They stand in for the signs that are no syntax, while syntax is stripped."""
+"""Unicode noncharacters that replace escaped or quoted syntax characters while syntax is stripped."""
 _MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
 _ANY_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
@@ -104,7 +104,7 @@ _PLACEHOLDER = re.compile(f"{_DELIMITER}([0-9]+){_DELIMITER}")
 _TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
 
 _BLOCK_SYNTAX_HINT = re.compile(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
-"""Most passages are lines of one paragraph, which need no scan for blocks."""
+"""Quick test for block syntax. Most passages are lines of one paragraph, and need no scan for blocks."""
 _CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 
@@ -135,7 +135,7 @@ def plain_prose(text: str) -> str:
 
 
 def visible_words(passage: str) -> str:
-    """Strip the markup of a passage if readers see other words than its source has. Otherwise return it."""
+    """Strip a passage's markup if it changes the words that readers see. Otherwise return the passage."""
     if "```" in passage:
         passage = _FENCE_LABEL.sub("```", passage)
     if "]:" in passage:
@@ -148,12 +148,12 @@ def visible_words(passage: str) -> str:
 
 
 def markup_stripper(media_type: str) -> Callable[[str], str] | None:
-    """Return `visible_words` for Markdown. Other texts are searched as they stand."""
+    """Return the function that strips a media type's markup for search, or None unless it is Markdown."""
     return visible_words if media_type.startswith("text/markdown") else None
 
 
 def traced_markdown(text: str) -> TracedText:
-    """Strip the syntax of a whole text, and keep track of each character. Entities stay."""
+    """Strip the syntax of a whole text, and track each character's source offset. Entities stay."""
     traced = TracedText(text)
     if _ANY_SYNTAX.search(text) is None:
         return traced
@@ -226,7 +226,11 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
 
 
 def _code_in(fragment: str) -> Iterator[Stretch]:
-    """Find the code of a fragment. Its indentation may be a list's, and a lone fence may be a closing one."""
+    """Find the code in a fragment of a text.
+
+    Indented lines do not count, since they may belong to a list. Nor does a lone fence, which may be a
+    closing one.
+    """
     if not _BLOCK_SYNTAX_HINT.search(f"\n{fragment.strip()}"):
         yield from find_inline_code(fragment, 0, len(fragment))
         return

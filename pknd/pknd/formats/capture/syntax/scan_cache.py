@@ -1,4 +1,4 @@
-"""Memory of the latest scans. An import asks many times about each text."""
+"""Cache of the latest scans of texts. An import needs each text's scan many times."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _ENTRY_BYTES = 130
 
 
 def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
-    """Scan a text, unless that was done lately. A scan returns offsets and no words, which may be erased."""
+    """Return `scan(text, *options)`, from the cache if possible.
+
+    A scan must return offsets and no words, because words may have to be erased.
+    """
     digest = blake2b(text.encode("utf-8", "surrogatepass"), digest_size=16).digest()
     slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))
     if (results := slot.value) is None:

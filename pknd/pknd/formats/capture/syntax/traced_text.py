@@ -1,4 +1,4 @@
-"""Text that knows where each of its characters stands in the source."""
+"""Edited text that can map each of its characters back to the source."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _INVISIBLE_CHARS = "\xad\u200b\u200e\u200f\u2060\ufeff"
 
 
 class TracedText:
-    """A source, or the result of replacing parts of another traced text."""
+    """Text that remembers the edits that made it, so that its offsets can be mapped back to the source."""
 
     def __init__(self, text: str, parent: TracedText | None = None) -> None:
         self.text, self._parent = text, parent
@@ -25,7 +25,7 @@ class TracedText:
         """Each replacement's beginning and end here, then those of the replaced part."""
 
     def with_edits(self, edits: Iterable[tuple[int, int, str]]) -> TracedText:
-        """Replace parts, which are given in order."""
+        """Return the text with edits applied. Each is (begin, end, replacement), in the order of the text."""
         edited, parts, offset, length = TracedText("", self), list[str](), 0, 0
         for begin, end, replacement in edits:
             parts += [self.text[offset:begin], replacement]
@@ -36,7 +36,7 @@ class TracedText:
         return edited if parts else self
 
     def decoded(self) -> TracedText:
-        """Undo entities and percent-encoding, and leave out invisible characters."""
+        """Return the text with entities and percent-encoding decoded, and without invisible characters."""
         return self.with_edits(
             (*match.span(), plain)
             for match in _ENCODED_CHAR.finditer(self.text)
@@ -44,7 +44,7 @@ class TracedText:
         )
 
     def source_span(self, offset: int) -> tuple[int, int]:
-        """Return the beginning and the end of one character in the source."""
+        """Return the start and end, in the source, of the character at an offset."""
         if self._parent is None:
             return offset, offset + 1
         if edit_count := bisect_right(self._edits, offset, key=lambda edit: edit[0]):

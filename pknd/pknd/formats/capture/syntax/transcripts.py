@@ -1,7 +1,7 @@
 """Reading of WebVTT and SubRip files as paragraphs with a time and a speaker (SPEC, Search, Transcripts).
 
-Their items are plain texts, as in earlier releases, so the content tells the format. The libraries for
-these formats refuse a file for one bad cue, or are under the GPL.
+Such files are stored as plain text, as in earlier releases, so the format is recognised by the content. The
+libraries for these formats refuse a file for one bad cue, or are under the GPL.
 """
 
 from __future__ import annotations
@@ -17,17 +17,20 @@ from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.capture.syntax.entities import unescape
 
 _PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
-"""A paragraph ends with the first sentence after this time, or else with the first cue after that."""
+"""A paragraph ends at a sentence's end after the first duration, and at any cue after the second."""
 _MAX_PARAGRAPHS = 10_000
-"""Enough for a day of talk. The last one takes the rest, so that no file makes a page of a million."""
+"""Enough for a day of talk. The last paragraph takes the rest, so no file makes a million of them."""
 _CACHE_SIZE = 16
-"""Transcripts in the cache: one answer's results. Reading an hour's cues takes some 20 ms."""
+"""Number of cached transcripts, enough for one query's results. An hour's cues take some 20 ms to read."""
 _TIME = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
 _TIMING = re.compile(rf"{_TIME}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_TIME}")
 _TRANSCRIPT_START = re.compile(
     rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_TIMING.pattern})"
 )
-"""A first cue without a number needs a fraction of a second, since an agenda has "9:00 -> 10:00" too."""
+"""Start of a transcript.
+
+A first cue without a number needs a fraction of a second, since an agenda has "9:00 -> 10:00" too.
+"""
 _NON_CUE_BLOCK = re.compile(r"(?:NOTE|STYLE|REGION)(?:\s|\Z)")
 _VOICE_TAG = re.compile(r"<v(?:\.[^\s<>]{0,99})?[ \t]([^<>]{1,200})>")
 _TAG = re.compile(
@@ -42,7 +45,7 @@ _BREAK_IN_UNSPACED_TEXT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_
 _MAX_NAME_WORDS = 4
 _MIN_SPEAKER_TURNS = 3
 _MAX_REPEATED_LINES = 4
-"""Lines that a cue may repeat from the one before."""
+"""Limit on the lines that a cue may repeat from the previous cue, as rolling captions do."""
 _SENTENCE_END = re.compile(r"""[.!?…。！？]["'”»)\]]?\Z""")
 _EXCERPT_MARKUP = re.compile(
     rf"\A.*?(?={_TIMING.pattern})|<[^<>]*>?"
@@ -51,24 +54,26 @@ _EXCERPT_MARKUP = re.compile(
 
 
 class Paragraph(NamedTuple):
+    """Paragraph or line of a transcript, with its start time and its speaker."""
+
     seconds: int
     text: str
     speaker: str | None = None
 
 
 class Transcript(str):
-    """The words of a transcript as search reads them, without times or markup."""
+    """Text of a transcript as search reads it, without times or markup. It also keeps its paragraphs."""
 
     paragraphs: list[Paragraph]
     _starts: list[int]
 
     def seconds_at(self, offset: int) -> int:
-        """Return the time of the paragraph with a character."""
+        """Return the start time of the paragraph that contains a character offset."""
         return self.paragraphs[bisect_right(self._starts, offset) - 1].seconds
 
 
 def read_transcript(source: str, media_type: str) -> Transcript | None:
-    """Read a text as a transcript. Return None if it is none, or has no words."""
+    """Parse a text as a transcript. Return None if it is not a transcript, or has no words."""
     return _parse_transcript(source) if _is_transcript(source, media_type) else None
 
 
@@ -184,7 +189,7 @@ def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
 
 
 def _join_into_paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
-    """Join lines. A line without a speaker continues the one before."""
+    """Join lines into paragraphs. A line without a speaker continues the previous speaker's turn."""
     first, texts, number = Paragraph(0, ""), list[str](), 1
     for line in lines:
         if texts and number < _MAX_PARAGRAPHS:

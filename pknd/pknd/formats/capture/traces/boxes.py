@@ -103,7 +103,7 @@ def _video_changes(read: ReadAt, parent: Box) -> Iterator[Change]:
                 if child.kind != b"meta" or _TITLE_HANDLER not in read(child.begin, 32):
                     yield from _erase_box(child)
         elif box.kind in (b"meta", b"uuid"):
-            # Apple's phones write place, maker and model here.
+            # Apple's phones write location, maker and model here.
             yield from _erase_box(box)
 
 
@@ -195,8 +195,8 @@ def _find_metadata_items(read: ReadAt, info: Box) -> dict[int, bytes]:
 
 def _item_ranges(read: ReadAt, locations: Box, data_offset: int) -> Iterator[tuple[int, int, int]]:
     """Yield the id and the byte range of each piece of data in a HEIC picture."""
-    # `locations` is the location table (`iloc`). Some positions count from `data_offset`, the offset of the
-    # `idat` box.
+    # `locations` is the `iloc` box. Some positions count from `data_offset`, where the `idat` box's content
+    # begins.
     table = _IntReader(read(locations.begin, locations.end - locations.begin))
     version = table.read_int(4) >> 24
     sizes = table.read_int(2)

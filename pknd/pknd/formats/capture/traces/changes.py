@@ -16,7 +16,7 @@ class BadFormat(Exception):
 
 
 class Change(NamedTuple):
-    """Edit that replaces one byte range of a file with new bytes."""
+    """Edit that replaces one byte range of a file with new bytes, followed by any number of zeros."""
 
     begin: int
     end: int

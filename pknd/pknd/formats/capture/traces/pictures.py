@@ -43,7 +43,7 @@ def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
             continue
         kind = head[1]
         if kind == _END_MARKER:
-            # Phones put a film behind the picture, with a place of its own.
+            # Phones append a video to the picture, with its own GPS location.
             if offset + 2 < size:
                 changes.append(Change(offset + 2, size))
             break

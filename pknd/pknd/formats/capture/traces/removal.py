@@ -26,7 +26,7 @@ _RAW_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
 
 @value_class
 class CleaningPlan:
-    """Result of removing the camera metadata from a file."""
+    """Plan for removing the camera metadata from a file."""
 
     pieces: tuple[Piece, ...] = ()  # The parts of the cleaned file. Empty if nothing is removed.
     is_location_free: bool = True  # False if the file may still contain a GPS location.
@@ -54,10 +54,7 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
 
 
 def is_cleanable(data: bytes) -> bool:
-    """Tell whether `plan_cleaning` knows a file's format.
-
-    It leaves others, such as SVG and GIF, as they are.
-    """
+    """Tell whether camera metadata can be removed from a file's format. SVG and GIF, for example, stay."""
     head = data[:_HEAD_BYTES]
     return (
         head.startswith((JPEG_SIGNATURE, PNG_SIGNATURE))
@@ -69,7 +66,7 @@ def is_cleanable(data: bytes) -> bool:
 
 def may_reveal_location(read: ReadAt, size: int) -> bool:
     """Tell whether a picture or video may still contain a GPS location after cleaning."""
-    # Each JPEG can be cleaned, and looking for its parts takes reading all of it.
+    # Every JPEG can be cleaned, and planning that would read the whole file.
     return (
         not read(0, _HEAD_BYTES).startswith(JPEG_SIGNATURE) and not plan_cleaning(read, size).is_location_free
     )

@@ -1,1 +1,1 @@
-"""Readers of documents in `pkn_protocol.file_formats`, for the confined process. Start at `extraction`."""
+"""Readers of the formats in `pkn_protocol.file_formats`, for the sandboxed process. Start at `extraction`."""

@@ -14,19 +14,19 @@ Element: TypeAlias = Any
 CELL_SEPARATOR = " | "
 BULLET = "•"
 COVERED_CELL_TAG = "covered"
-"""Tag for the place of a cell that a merged one covers. The text has it as an empty cell."""
+"""Tag for a table cell that a merged cell covers. In the plain text it is an empty cell."""
 RUBY_TAG = "reading"
 """Tag for the pronunciation above a word (ruby). The text lacks it, so that the word stays whole."""
 MAX_SPAN = 1000
 """Browsers accept no larger `colspan`."""
 _LIST_MARKER = re.compile("\ufdd0(\\d)([^\ufdd0\ufdd1]*)\ufdd1")
-"""Level and label of a list's entry, between two code points that no text may have."""
+"""Marker with a list item's level and label, between two code points that no text may have."""
 _NUMBER_LABEL = re.compile(r"(0|[1-9]\d{0,5})\.")
 _PARAGRAPH_TAGS = frozenset({"p", "h1", "h2", "h3", "h4", "h5", "h6"})
 
 
 def make_element(tag: str, parent: Element | None = None, text: str = "", **attributes: str) -> Element:
-    """Make an element, at the end of another one."""
+    """Create an element, and append it to `parent` if that is given."""
     clean = {name: CONTROL_CHARS.sub("", value) for name, value in attributes.items()}
     created = etree.Element(tag, clean) if parent is None else etree.SubElement(parent, tag, clean)
     append_text(created, text)
@@ -53,7 +53,7 @@ def add_cell(row: Element, columns: int = 1, rows: int = 1, tag: str = "td") -> 
 
 
 def list_marker(level: int, label: str) -> str:
-    """Make the beginning of a paragraph that is an entry of a list."""
+    """Return the marker that starts a paragraph which is a list item."""
     return f"\ufdd0{min(max(level, 0), 9)}{label}\ufdd1"
 
 
@@ -92,7 +92,7 @@ def _markers_to_labels(text: str) -> str:
 
 
 def blocks_to_html(root: Element) -> str:
-    """Write blocks as HTML, with their lists."""
+    """Serialise blocks as HTML, turning marked paragraphs into lists. This modifies `root`."""
     etree.strip_elements(root, COVERED_CELL_TAG)
     for empty in [
         paragraph
@@ -113,7 +113,7 @@ def blocks_to_html(root: Element) -> str:
 
 
 def _nest_lists(parent: Element) -> None:
-    """Gather entries into lists. A label such as "2.1" or "(a)" stays text, as Markdown has no such."""
+    """Group marked paragraphs into lists. A label that Markdown lacks, such as "2.1" or "(a)", stays text."""
     open_lists: list[tuple[int, Element, int | None]] = []
     for child in list(parent):
         if child.tag != "p" or (marker := _LIST_MARKER.match(child.text or "")) is None:

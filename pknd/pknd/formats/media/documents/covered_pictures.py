@@ -1,6 +1,7 @@
-"""Pictures that a shape may cover in part. pkn draws no shapes, so it shows what their author has hidden.
+"""Detection of pictures that a shape may partly cover.
 
-Only a word processor knows where a line of text lands. So a shape counts for the pictures near its anchor.
+pkn draws no shapes, so it reveals what the author has hidden under them. Only a word processor knows where a
+line of text lands. So a shape counts as covering the pictures near its anchor.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pknd.formats.media.documents.open_styles import SHAPE_TAGS
 from pknd.formats.media.documents.package import get_attribute, has_ancestor, local_name
 
 _PARAGRAPHS_PER_PAGE = 50
-"""A shape lies on the page of its anchor."""
+"""Greatest distance from a shape to a picture that it covers. A shape lies on the page of its anchor."""
 _MAX_COMPARED_OBJECTS = 1000
 _VML_SHAPES = ("shape", "rect", "roundrect", "oval", "polyline", "curve")
 _GRAPHIC_TAGS = (*_VML_SHAPES, *SHAPE_TAGS, "wsp", "anchor", "frame", "blip", "imagedata")
@@ -72,7 +73,7 @@ def rtf_covered_pictures(source: str) -> list[int]:
 def _find_covered_pictures(
     root: Element, is_picture: Callable[[Element], bool], may_cover: Callable[[Element], bool]
 ) -> list[int]:
-    """Number the pictures from 1, and select the covered ones."""
+    """Return the numbers, from 1, of the pictures that a shape may cover."""
     paragraph, pictures, shapes, covered = 0, [], [], set[int]()
     for node in root.iter("{*}p", *(f"{{*}}{name}" for name in _GRAPHIC_TAGS)):
         paragraph += local_name(node) == "p"
@@ -91,6 +92,7 @@ def _find_covered_pictures(
 
 
 def _nearest_pictures(shape_position: int, pictures: Iterable[tuple[int, int]]) -> Iterator[int]:
+    """Yield the numbers of the pictures closest to a shape. Positions are paragraph numbers."""
     distances = {
         number: abs(position - shape_position) for number, position in islice(pictures, _MAX_COMPARED_OBJECTS)
     }

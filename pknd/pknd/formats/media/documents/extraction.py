@@ -48,7 +48,7 @@ _INVISIBLE_CHARS = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufff
 
 
 class UnreadableDocument(Exception):
-    """A reader cannot go on."""
+    """A reader cannot continue with a document. `problem` says why."""
 
     def __init__(self, problem: ExtractionProblem) -> None:
         super().__init__(problem)
@@ -56,7 +56,7 @@ class UnreadableDocument(Exception):
 
 
 class Extraction:
-    """The findings of a reader so far. They count even if the reader then fails."""
+    """Collector of a document's text, metadata and layout. Its content is used even if the reader fails."""
 
     def __init__(self, *, has_layout: bool = False) -> None:
         self.title = ""
@@ -94,7 +94,7 @@ class Extraction:
         self._is_on_page = True
 
     def add_text(self, text: str, *, checks_deadline: bool = True) -> None:
-        """Add a paragraph. Raises UnreadableDocument at a limit."""
+        """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit."""
         if text := _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1]).strip():
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
             self._char_count += len(text) + 2 + self._pending_page_breaks
@@ -105,11 +105,9 @@ class Extraction:
             self.check_deadline()
 
     def add_block(self, block: Element, page_starts: Sequence[int] = ()) -> None:
-        """Add a block that was read to the text and to the layout.
+        """Add an HTML block to the text and the layout. Raise `UnreadableDocument` at the size limit.
 
-        Raises UnreadableDocument if it is too long.
-
-        `page_starts` are the positions of the children at which a page begins.
+        `page_starts` are the indexes of the children at which a page begins.
         """
         if self.layout is not None:
             self.layout.append(block)
@@ -126,7 +124,7 @@ class Extraction:
 
     @property
     def timeout_problem(self) -> ExtractionProblem:
-        """Tell whether the file used the time up, or other programs did."""
+        """The problem to report at a timeout: BUSY if other programs used the CPU, else TOO_LARGE."""
         return (
             ExtractionProblem.BUSY
             if time.process_time() - self._cpu_time_at_start < _TIMEOUT_SECONDS * 0.75
@@ -138,7 +136,7 @@ class Extraction:
             raise UnreadableDocument(self.timeout_problem)
 
     def read_document(self, file_format: FileFormat, file: BinaryIO) -> None:
-        """Add a document, and note why its reader stopped early."""
+        """Run a format's reader on a file. If it fails, record the reason in `problem`."""
         try:
             load_reader(file_format)(file, self)
         except UnreadableDocument as error:
@@ -152,7 +150,7 @@ class Extraction:
 
 
 def load_reader(file_format: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
-    """Load the reader that the table names."""
+    """Import and return the reader function of a file format."""
     module, _, name = file_format.reader.partition(":")
     reader: Callable[[BinaryIO, Extraction], None] = getattr(import_module(f"{__package__}.{module}"), name)
     return reader
@@ -176,7 +174,7 @@ def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
 
 
 def read_whole_file(file: BinaryIO) -> bytes:
-    """Read all of a file. Raises UnreadableDocument for a large one."""
+    """Read a whole file into memory. Raise `UnreadableDocument` if it is too large."""
     data = file.read(MAX_IN_MEMORY_BYTES + 1)
     if len(data) > MAX_IN_MEMORY_BYTES:
         raise UnreadableDocument(ExtractionProblem.TOO_LARGE)

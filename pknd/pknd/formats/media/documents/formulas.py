@@ -1,4 +1,4 @@
-"""Word's formulas in one line. Joining their runs would turn a half into 12."""
+"""Conversion of Office formulas to one line of text. Merely joining their runs would turn 1/2 into 12."""
 
 from __future__ import annotations
 

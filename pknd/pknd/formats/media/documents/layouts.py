@@ -1,4 +1,4 @@
-"""A document as HTML, and the pictures that it shows."""
+"""Conversion of a document to HTML, and extraction of the pictures that it shows."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ _MAX_PICTURES = 1000
 
 
 def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
+    """Read a document into `Facts` with its HTML layout. A notice replaces any unsupported picture."""
     extraction = Extraction(has_layout=True)
     extraction.read_document(file_format, file)
     if (root := extraction.layout) is None:
@@ -59,6 +60,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
 
 
 def extract_picture(file: BinaryIO, name: str) -> bytes:
+    """Return the picture that a layout names, from a zipped document or an RTF file."""
     is_zip = file.read(2) == b"PK"
     file.seek(0)
     return load_picture(

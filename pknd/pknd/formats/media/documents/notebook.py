@@ -11,9 +11,9 @@ from pknd.formats.capture.syntax.headings import title_heading
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 
 _NON_TEXT = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
-"""Colours for a terminal, and pasted pictures."""
+"""Terminal colour codes, and pasted pictures in base64."""
 _TITLE_CELLS = 3
-"""Banners and links often stand before the title."""
+"""Number of leading cells that are searched for a title. Banners and links often precede it."""
 
 
 def read_notebook(file: BinaryIO, extraction: Extraction) -> None:

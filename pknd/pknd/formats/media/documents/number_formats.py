@@ -1,4 +1,4 @@
-"""Numbers as a spreadsheet shows them, by their format codes (ECMA-376, part 1, 18.8.31).
+"""Formatting of spreadsheet values by their format codes (ECMA-376, part 1, 18.8.31).
 
 A file does not say in which country it is read. So names are English, a point marks decimals, and the
 date that follows the reader's system is written as in ISO 8601.
@@ -46,7 +46,7 @@ _Tokens = tuple[str, ...]
 
 
 def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
-    """Format a number. It is written plainly if the format cannot show it."""
+    """Format a number by a format code. Use the General format if the code cannot show it."""
     if code in ("", "General"):
         return _format_general(value)
     try:
@@ -82,7 +82,10 @@ def _split_sections(code: str) -> tuple[_Tokens, ...]:
 
 @word_cache(maxsize=1024)
 def _is_time_format(tokens: _Tokens) -> bool:
-    """Tell a time from a number with unquoted letters, such as `0.00 CHF`. Only seconds have decimals."""
+    """Tell whether a format is for a date or time, and not a number with unquoted letters such as `0.00 CHF`.
+
+    In a time format only seconds have decimals.
+    """
     code = "".join(token.strip("[]") if _TIME_TOKEN.fullmatch(token) else token[0] for token in tokens)
     return any(map(_TIME_TOKEN.fullmatch, tokens)) and not re.search("[#0]", re.sub("(?i)s[.,]0+", "", code))
 
@@ -180,7 +183,7 @@ def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
 
 
 def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False) -> str:
-    """Put digits into their places from the right. The first place takes all that remain."""
+    """Fill digit placeholders from the right. The leftmost placeholder takes all remaining digits."""
     if not any(token in _DIGIT_PADDING for token in tokens):
         tokens = (*tokens, "#")
     first = next(index for index, token in enumerate(tokens) if token in _DIGIT_PADDING)

@@ -21,8 +21,11 @@ _MAX_LETTERED_NUMBER = 4000
 
 @value_class
 class ListLevel:
-    """Level of a list. `label` has `%1` for the number of the first level. `style` shows how one is
-    written: 1, 01, a, A, i or I."""
+    """The numbering rules of one level of a list.
+
+    In `label`, `%1` stands for the number of the first level. `style` is how the number one is written: 1,
+    01, a, A, i or I.
+    """
 
     label: str
     style: str = "1"
@@ -32,13 +35,13 @@ class ListLevel:
 
 
 class ListCounter:
-    """The numbers that one list has reached."""
+    """The current number at each level of one list."""
 
     def __init__(self) -> None:
         self._number_by_depth: dict[int, int] = {}
 
     def next_label(self, levels: Mapping[int, ListLevel], depth: int, start: int | None = None) -> str:
-        """Count an entry, and return its label."""
+        """Advance the number at `depth`, or set it to `start`, and return the list item's label."""
         if (level := levels.get(depth)) is None:
             return ""
         numbers = self._number_by_depth

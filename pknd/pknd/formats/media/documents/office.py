@@ -28,11 +28,11 @@ _EDGES = ("left", "top", "right", "bottom")
 _CHARACTER_BY_TAG = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
 _TO_SUPERSCRIPT = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
 _SKIPPED_TAGS = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
-"""Inner paragraphs are read by themselves. The others are tab stops, reading aids and second copies."""
+"""Tags skipped in a text: inner paragraphs, which are read separately, tab stops, ruby text and fallbacks."""
 
 
 def open_package(file: BinaryIO, extraction: Extraction, default_main: str) -> tuple[Package, str]:
-    """Open a package, take its title and date, and name its main part."""
+    """Open an Office file and extract its title and date. Return the package and its main part's name."""
     package = Package(file)
     package.extract_metadata(
         find_part(package, "", "core-properties", "docProps/core.xml"), extraction, "created", "modified"
@@ -41,11 +41,12 @@ def open_package(file: BinaryIO, extraction: Extraction, default_main: str) -> t
 
 
 def find_part(package: Package, source: str, kind: str, default: str) -> str:
+    """Return the name of the first part of a kind that `source` refers to, or else `default`."""
     return next(iter(related_parts(package, source, kind).values()), default)
 
 
 def related_parts(package: Package, source: str, *kinds: str) -> dict[str, str]:
-    """List the parts of some kinds that a part refers to, by id."""
+    """Map relationship ids to the parts of the given kinds that the part `source` refers to."""
     folder, name = posixpath.split(source)
     listing = posixpath.join(folder, "_rels", name + ".rels")
     return {
@@ -57,7 +58,7 @@ def related_parts(package: Package, source: str, *kinds: str) -> dict[str, str]:
 
 
 def is_switched_on(switch: Element | None) -> bool:
-    """Read one of Word's properties, which are on unless their value denies it."""
+    """Tell whether a boolean Word property is on. It is on if present, unless its value says otherwise."""
     return switch is not None and get_attribute(switch, "val") in ("", *TRUE_VALUES)
 
 
@@ -87,7 +88,10 @@ def _iter_runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[st
 
 
 class BlockConverter:
-    """Converter of one part's paragraphs, tables and pictures. `on_paragraph` may prepare each paragraph."""
+    """Converter of one part's paragraphs, tables and pictures to HTML elements.
+
+    `on_paragraph` is called with each source paragraph and its new, empty HTML element.
+    """
 
     def __init__(
         self,
@@ -150,10 +154,7 @@ class BlockConverter:
 
 
 def make_picture(source: Element, parts: dict[str, str], extraction: Extraction) -> Element | None:
-    """Make the `img` for one of `PICTURE_TAGS`.
-
-    Its `src` is empty if the file does not hold it as a picture.
-    """
+    """Make the `img` for one of `PICTURE_TAGS`. Its `src` is empty if the file has no picture data for it."""
     key = next(filter(None, (get_attribute(source, name) for name in ("embed", "link", "id", "dm"))), None)
     if key is None:
         return None
@@ -194,7 +195,7 @@ def referenced_ids(root: Element) -> set[str]:
 
 
 def auxiliary_parts(package: Package, source: str, hidden_ids: set[str], *kinds: str) -> list[str]:
-    """List the parts with more text, except those whose ids are `hidden_ids`."""
+    """List the related parts with further text, such as charts and headers, except those in `hidden_ids`."""
     return sorted(
         {part for key, part in related_parts(package, source, *kinds).items() if key not in hidden_ids}
     )

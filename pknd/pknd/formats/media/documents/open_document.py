@@ -101,7 +101,7 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
 
 
 class _BlockConverter:
-    """Converter of paragraphs, lists, tables and pictures. Footnotes gather in `footnotes`."""
+    """Converter of paragraphs, lists, tables and pictures to HTML elements. It also collects `footnotes`."""
 
     def __init__(self, styles: OpenDocumentStyles, extraction: Extraction) -> None:
         self.footnotes: list[Element] = []
@@ -129,7 +129,7 @@ class _BlockConverter:
             yield from self.visible_text(child, is_text=is_text)
 
     def cell_text(self, source: Element, default_style: str) -> str:
-        """Read a cell of a sheet as its program shows it."""
+        """Return the text of a spreadsheet cell as its program displays it."""
         style = self._styles.properties_of(source, default_style)
         text = "\n".join(filter(None, paragraph_texts(self.convert(source))))
         raw_value = (
@@ -149,6 +149,7 @@ class _BlockConverter:
         return f"~~{text}~~" if text and is_struck(style) and "~~" not in text else text
 
     def _is_hidden(self, source: Element) -> bool:
+        """Tell whether an element is hidden, and record hidden text or slides in the extraction."""
         fields = source.iter("{*}hidden-paragraph") if local_name(source) in ("p", "h") else ()
         if not self._styles.is_hidden(source) and all(
             get_attribute(field, "is-hidden") != "true" for field in fields
@@ -303,6 +304,7 @@ class _BlockConverter:
             append_text(parent, (child.tail or "").replace("\n", " "))
 
     def _add_inline_tags(self, source: Element, parent: Element) -> Element:
+        """Append nested tags for an element's link and text style, and return the innermost element."""
         style = self._styles.properties_of(source)
         if local_name(source) == "a":
             parent = make_element("a", parent, href=get_attribute(source, "href").removeprefix("../"))
@@ -386,7 +388,7 @@ def _read_sheets(
 def _put_row(
     sheet: Sheet, source: Element, rows: range, column_styles: list[str], converter: _BlockConverter
 ) -> list[Element]:
-    """Note the cells of a row, which may repeat. Return the comments and drawings at its visible cells."""
+    """Add a possibly repeated row to a sheet. Return the comments and drawings of its visible cells."""
     column, floating_blocks = 0, []
     for table_cell in source:
         columns = range(

@@ -1,4 +1,4 @@
-"""The styles of an OpenDocument file: what they hide and mark, and how they number lists."""
+"""The styles of an OpenDocument file, which hide and format text and number lists."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class OpenDocumentStyles:
             }
 
     def properties_of(self, element: Element, name: str = "") -> dict[str, str]:
-        """Gather the properties of an element's style. `name` names the style if the element does not."""
+        """Return the properties of an element's style, with inherited ones. `name` is the default style."""
         kind = local_name(element)
         key = _FAMILY_BY_TAG.get(kind, kind), get_attribute(element, "style-name") or name
         if kind == "frame" and key not in self._declared:
@@ -66,7 +66,10 @@ class OpenDocumentStyles:
         return self._resolved[key]
 
     def is_hidden(self, element: Element) -> bool:
-        """Tell whether an element or its style hides it. A condition counts as met, since pkn cannot tell."""
+        """Tell whether an element is hidden by itself, its layer or its style.
+
+        A conditionally hidden element counts as hidden, since pkn cannot evaluate the condition.
+        """
         style = self.properties_of(element)
         return (
             get_attribute(element, "layer") in self._hidden_layers

@@ -16,17 +16,17 @@ from pknd.formats.media.documents.extraction import Extraction, UnreadableDocume
 from pknd.formats.missing_text import ExtractionProblem
 
 MAX_UNPACKED_BYTES = 256 * 1024 * 1024
-"""Of all parts that are read, together."""
+"""Limit on the total size of all parts that are read."""
 _MAX_TREE_BYTES = 32 * 1024 * 1024
-"""Of a part that is parsed whole, which takes some eight times its size in memory."""
+"""Limit on a part that is parsed at once, which takes about eight times its size in memory."""
 _PARSER_OPTIONS = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
 _CHUNK_BYTES = 64 * 1024
 _COMPOUND_FILE_MAGIC = b"\xd0\xcf\x11\xe0"
-"""Office wraps a document with a password in its older container."""
+"""First bytes of Office's older container format, in which it wraps password-protected documents."""
 
 
 class Package:
-    """An open package. Part names ignore letter case, and element names their namespace."""
+    """An open zip file of XML parts. Lookups ignore the case of part names and the namespace of tags."""
 
     def __init__(self, file: BinaryIO) -> None:
         if file.read(len(_COMPOUND_FILE_MAGIC)) == _COMPOUND_FILE_MAGIC:
@@ -69,7 +69,7 @@ class Package:
         parser.close()
 
     def parse_part(self, part: str, extraction: Extraction) -> Element:
-        """Parse a part. Of a large or damaged one the beginning is kept, and the problem noted."""
+        """Parse a part. If it is too large or damaged, keep its beginning and record the problem."""
         data = bytearray()
         for chunk in self.read_chunks(part):
             data += chunk
@@ -83,7 +83,7 @@ class Package:
             return etree.fromstring(bytes(data), etree.XMLParser(recover=True, **_PARSER_OPTIONS))
 
     def extract_metadata(self, part: str, extraction: Extraction, *date_tags: str) -> None:
-        """Take title and date from a part with metadata. `date_tags` name elements, the best first."""
+        """Extract the title and date from a metadata part. `date_tags` are tried in order."""
         metadata: dict[str, str] = {}
         try:
             for element in self.iter_elements(part, "title", *date_tags):
@@ -101,7 +101,7 @@ def local_name(element: Element) -> str:
 
 
 def get_attribute(element: Element, name: str) -> str:
-    """Return an attribute, rather one that has some namespace; empty if it is missing."""
+    """Return an attribute by its local name, preferring a namespaced one. Return "" if it is missing."""
     namespaced = (value for key, value in element.items() if key.endswith("}" + name))
     return next(namespaced, None) or element.get(name) or ""
 
@@ -115,5 +115,5 @@ def has_ancestor(element: Element, *tags: str) -> bool:
 
 
 def resolve_part(part: str, target: str) -> str:
-    """Name the part that a reference in another part means."""
+    """Resolve a reference, relative to the part that contains it, to a part name."""
     return posixpath.normpath(posixpath.join(posixpath.dirname(part), unquote(target))).lstrip("/")

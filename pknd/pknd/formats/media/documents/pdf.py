@@ -15,10 +15,10 @@ from pknd.formats.missing_text import ExtractionProblem
 
 _PDF_DATE = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
 MAX_SCAN_CHARS = 600
-"""A scan with more has been recognised by its maker."""
+"""A scanned page with more text than this has already been through OCR."""
 _MAX_STAMP_CHARS = 80
 _MARGIN_FRACTION = 0.12
-"""The share of a page at each edge in which archives and scanners put their stamps."""
+"""The fraction of a page at each edge in which archives and scanners put their stamps."""
 
 
 def read_pdf(file: BinaryIO, extraction: Extraction) -> None:

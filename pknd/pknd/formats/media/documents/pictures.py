@@ -30,7 +30,7 @@ _JPEG_QUALITY = 92
 
 
 def parse_measure(text: str, default_divisor: int = 1) -> float:
-    """Read a share, or a length in inches. A number without a unit counts parts of `default_divisor`."""
+    """Parse a fraction, or a length in inches. A number without a unit is divided by `default_divisor`."""
     match = _MEASURE.fullmatch(text.strip())
     return float(match[1]) / _UNIT_DIVISORS.get(match[2], default_divisor) if match else 0
 
@@ -38,7 +38,10 @@ def parse_measure(text: str, default_divisor: int = 1) -> float:
 def make_picture_name(
     part: str, edges: Iterable[float], extraction: Extraction, unit: str = UNIT_FRACTIONS
 ) -> str:
-    """Name a picture without its left, top, right and bottom `edges`; empty if pkn cannot crop it."""
+    """Return the name by which a layout refers to a picture, or "" if pkn cannot crop it.
+
+    `edges` are the amounts to crop from the left, top, right and bottom.
+    """
     # A negative edge is a margin.
     crop, suffix = [max(edge, 0) for edge in edges], suffix_of(part)
     if part and any(crop):
@@ -51,7 +54,7 @@ def make_picture_name(
 
 
 def load_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
-    """Make the picture that a layout names."""
+    """Load the picture that a layout names, cropped and converted if its name says so."""
     if not name.startswith("/"):
         return read_part(name)
     crop, _, part = name[1:].rpartition("/")[0].partition("/")

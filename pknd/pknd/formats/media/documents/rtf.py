@@ -47,6 +47,8 @@ _MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
 
 @value_class
 class _FormatState:
+    """The character and paragraph formatting in effect at one point of the RTF source."""
+
     is_hidden: bool = False
     is_deleted: bool = False
     is_struck: bool = False
@@ -58,7 +60,7 @@ class _FormatState:
 
     @property
     def mark_name(self) -> str:
-        """Name the mark for text in this format."""
+        """The name of the mark for text in this format."""
         marks = {"hidden": self.is_hidden, "deleted": self.is_deleted, "label": self.is_list_label}
         return next(
             (name for name, applies in marks.items() if applies), "struck" if self.is_struck else "plain"
@@ -140,6 +142,7 @@ def _make_mark(name: str, *numbers: int) -> str:
 
 
 def _insert_marks(source: str) -> Iterator[str]:
+    """Yield the source in pieces, with marks for paragraph, cell and row ends and for changes of format."""
     headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
     state_stack: list[_FormatState] = []
     edges = [0]  # Of a row: where it begins, and where each cell ends.

@@ -1,4 +1,4 @@
-"""A sheet of any spreadsheet program, as rows of text and as a table."""
+"""Conversion of a sheet from any spreadsheet program to rows of text and to an HTML table."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ class Sheet:
         self._char_count = self._skipped_rows = 0
 
     def skip_if_full(self, rows: int = 1) -> bool:
-        """Tell whether rows with text are only counted, since the table that is wanted is full."""
+        """Tell whether the layout's table is full, and if so count `rows` rows as skipped."""
         is_full = self._extraction.layout is not None and len(self._rows) >= MAX_ROWS
         self._skipped_rows += rows * is_full
         return is_full
 
     def is_hidden(self, row: int, column: int) -> bool:
-        """Tell whether something at a place is hidden, and note that."""
+        """Tell whether a cell's row or column is hidden, and record that in the extraction."""
         if row in self.hidden_rows or column in self.hidden_columns:
             self._extraction.hidden.add(
                 HiddenContent.ROWS if row in self.hidden_rows else HiddenContent.COLUMNS
@@ -46,7 +46,7 @@ class Sheet:
         return False
 
     def set_cell(self, row: int, column: int, text: str) -> None:
-        """Note a cell as its program shows it. Raises UnreadableDocument at a limit."""
+        """Store a visible cell's displayed text. Raise `UnreadableDocument` at the size limit."""
         if (text := text.strip()) and not self.is_hidden(row, column):
             self._rows.setdefault(row, {})[column] = text
             self._char_count += len(text) + 3
@@ -54,7 +54,7 @@ class Sheet:
                 raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
 
     def add_to_extraction(self) -> None:
-        """Add the sheet to the findings."""
+        """Add the sheet's name and rows to the extracted text, and its table to the layout."""
         rows, columns = sorted(self._rows), sorted({column for row in self._rows.values() for column in row})
         self._extraction.add_block(make_element("h2", text=self._name))
         spans = self._resolve_merges(rows, columns)
@@ -68,7 +68,7 @@ class Sheet:
             )
 
     def _resolve_merges(self, rows: list[int], columns: list[int]) -> dict[tuple[int, int], tuple[int, int]]:
-        """Count the columns and rows that merged cells span. Covered cells get none, and lose their text."""
+        """Return each merged cell's column and row span. Covered cells get (0, 0) and lose their text."""
         spans: dict[tuple[int, int], tuple[int, int]] = {}
         for (top, left), (bottom, right) in self.merged_ranges.items():
             row_numbers = rows[bisect_left(rows, top) : bisect_left(rows, bottom + 1)]

@@ -68,13 +68,13 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
 
 
 def _placeholder_type(shape: Element | None) -> str | None:
-    """Name the placeholder that a shape fills."""
+    """Return the type of the placeholder that a shape fills, such as "title", or None."""
     placeholder = None if shape is None else shape.find("*/*/{*}ph")
     return None if placeholder is None else str(placeholder.get("type", "body"))
 
 
 class _ParagraphStyler:
-    """Marker of a slide's title and list entries."""
+    """Styler that turns a slide's paragraphs into headings and list items."""
 
     def __init__(self) -> None:
         self._body: Element | None = None

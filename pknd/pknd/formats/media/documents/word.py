@@ -1,7 +1,8 @@
 """Reader of Word files.
 
-Mammoth makes the layout. It knows neither hidden text nor automatic numbers, so it gets a copy in which
-those are settled. The text is read from that copy directly, which is many times quicker.
+The library Mammoth makes the layout. It knows neither hidden text nor automatic numbers, so it gets a
+normalised copy, without the hidden text and with the numbers written out. The plain text is read from that
+copy directly, which is many times quicker.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ from pknd.formats.missing_text import ExtractionProblem
 _NOTE_KINDS = ("footnotes", "endnotes")
 _AUXILIARY_KINDS = ("diagramData", "chart", "comments", "header", "footer")
 _MAX_ELEMENTS = 60_000
-"""Mammoth takes some seconds for so many. A longer document gets a simpler layout."""
+"""Mammoth takes several seconds for this many elements. A longer document gets a simpler layout."""
 SIMPLE_LAYOUT_NOTICE = "pkn shows this document without its emphasis and links. The original file has them."
 _RUBY_FIELD = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
 _BUTTON_FIELD = re.compile(r"(?:MACRO|GOTO)BUTTON +\S+ +(.*)")
@@ -113,7 +114,7 @@ def _all_text(root: Element) -> Iterator[str]:
 
 
 def _expand_fields(root: Element) -> None:
-    """Add the text that WordArt and some fields keep in their settings."""
+    """Insert as ordinary text what WordArt and some fields store only in their settings."""
     for art in list(root.iterfind(".//{*}textpath[@string]")):
         art.append(box := make_word_element(root, "txbxContent"))
         box.append(paragraph := make_word_element(root, "p"))
@@ -146,7 +147,7 @@ def _field_text(code: str, begin: Element) -> str:
 
 
 class _Normaliser:
-    """Rewriter of a document's parts, so that they hold plainly what Word shows."""
+    """Rewriter of a document's XML parts, so that they contain exactly the text that Word displays."""
 
     def __init__(self, package: Package, main: str, extraction: Extraction) -> None:
         self.element_count = 0
@@ -167,7 +168,7 @@ class _Normaliser:
         self._numbering = WordNumbering(lists, self._styles)
 
     def minimal_styles_xml(self) -> bytes:
-        """Write the styles with nothing but their names. Parsing them whole takes most of Mammoth's time."""
+        """Serialise the styles with only their names. Parsing full styles takes most of Mammoth's time."""
         root = deepcopy(self._styles_root)
         etree.strip_elements(root, "{*}latentStyles", "{*}docDefaults")
         for style in root:
@@ -175,12 +176,14 @@ class _Normaliser:
         return bytes(etree.tostring(root))
 
     def normalise_part(self, part: str) -> Element:
+        """Parse a part, remove its hidden and deleted content, and write out numbers, formulas and fields."""
         root = self._package.parse_part(part, self._extraction)
         original_ids, comments = referenced_ids(root), _comment_ids(root)
         self._remove_deleted(root)
         self._remove_hidden_content(root)
         for choice in list(root.iter("{*}AlternateContent")):
-            # Both say the same. Mammoth reads the older form, and a list in it must count once.
+            # Both alternatives have the same content. Mammoth reads the older form, and a list in it must
+            # count once.
             forms = choice.findall("{*}Fallback") or choice.findall("{*}Choice")
             for child in list(forms[0]) if forms else ():
                 choice.addprevious(child)
@@ -205,7 +208,7 @@ class _Normaliser:
                 properties.append(make_word_element(table_look, "tblHeader"))
         for paragraph in list(root.iter("{*}p")):
             if self._extraction.is_timed_out:
-                # An unsettled paragraph may be hidden.
+                # A paragraph that was not normalised may contain hidden text.
                 self._extraction.problem = self._extraction.timeout_problem
                 paragraph.clear()
             elif has_ancestor(paragraph, root.tag):
@@ -222,7 +225,7 @@ class _Normaliser:
         node.getparent().remove(node)
 
     def _remove_hidden_content(self, root: Element) -> None:
-        """Remove what Word hides by other means than the format of a run."""
+        """Remove hidden shapes, rows, cells, comments and headers. Hidden runs are handled separately."""
         remove_hidden_shapes(root, self._extraction)
         for row in list(root.iter("{*}tr")):
             if is_switched_on(row.find("{*}trPr/{*}hidden")):

@@ -1,4 +1,4 @@
-"""Layout of a Word file by Mammoth.
+"""Conversion of a Word file to HTML by the library Mammoth.
 
 Mammoth drops an element that it does not know, with all that is in it. So it gets a copy in plainer elements.
 """
@@ -34,7 +34,7 @@ _DRAWING_TAGS = ("{*}drawing", "{*}pict", "{*}object")
 def convert_with_mammoth(
     package: Package, trees: dict[str, Element], styles: bytes, extraction: Extraction
 ) -> Element | None:
-    """Convert the settled parts of a file. Return None if Mammoth refuses them."""
+    """Convert a file's normalised parts to HTML. Return None if Mammoth fails or loses a picture."""
     copy, pictures = io.BytesIO(), dict[str, str]()
     with ZipFile(copy, "w") as archive:
         for part in package.part_names():
@@ -46,7 +46,7 @@ def convert_with_mammoth(
                 archive.writestr(part, styles)
             elif part.endswith((".rels", "[Content_Types].xml")):
                 archive.writestr(part, b"".join(package.read_chunks(part)))
-    # Collections of its many small objects would take much of the time.
+    # Garbage collection of Mammoth's many small objects would take much of the time.
     gc.disable()
     try:
         html = mammoth.convert_to_html(copy, style_map=_STYLE_MAP, include_embedded_style_map=False).value
@@ -106,7 +106,7 @@ def _simplify_drawings(
 
 
 def make_word_element(model: Element, name: str, text: str | None = None, **attributes: str) -> Element:
-    """Make an element in the namespace of another one. Word has two."""
+    """Create an element in the namespace of `model`. Word files use one of two namespaces."""
     namespace = etree.QName(model).namespace
     created = etree.Element(
         etree.QName(namespace, name),

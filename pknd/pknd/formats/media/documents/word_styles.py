@@ -1,4 +1,4 @@
-"""What Word's styles and lists add to a document: hidden and struck-out text, headings and numbers."""
+"""Word's styles and list definitions, which determine hidden and struck-out text, headings and numbers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _SWITCH_TAGS = ("{*}vanish", "{*}strike", "{*}dstrike")
 
 
 def property_value(element: Element | None, path: str) -> str | None:
-    """Read the value of a property; None if it is not set."""
+    """Return the `val` attribute of the property at a path below an element, or None if it is not set."""
     node = None if element is None else element.find("/".join(f"{{*}}{tag}" for tag in path.split("/")))
     return None if node is None else get_attribute(node, "val")
 
@@ -49,7 +49,7 @@ class WordStyles:
         self._default_switches = _declared_switches(root.find("{*}docDefaults/{*}rPrDefault/{*}rPr"))
 
     def inheritance_chain(self, name: str | None) -> Iterator[Element]:
-        """Yield a style and those that it is based on."""
+        """Yield a style and then the styles that it inherits from."""
         for _ in range(_MAX_INHERITANCE_DEPTH):
             if (style := self._by_id.get(name or "")) is None:
                 return
@@ -68,7 +68,7 @@ class WordStyles:
         return next((candidate for candidate in values if candidate is not None), None)
 
     def active_switches(self, run: Element | None, *styles: str | None) -> set[str]:
-        """Name those of `vanish`, `strike` and `dstrike` that a run's properties or styles switch on."""
+        """Return which of `vanish`, `strike` and `dstrike` a run's properties or styles switch on."""
         switches = dict(self._default_switches)
         for name in (*styles, property_value(run, "rStyle")):
             if name not in self._switches:
@@ -106,7 +106,7 @@ def _declared_switches(properties: Element | None) -> dict[str, bool]:
 
 
 class WordNumbering:
-    """The lists of a document. Those of one definition share their count."""
+    """The automatic numbering of a document's lists. Lists with the same definition share a counter."""
 
     def __init__(self, root: Element, styles: WordStyles) -> None:
         self._styles = styles
@@ -143,7 +143,7 @@ class WordNumbering:
             self._lists[get_attribute(instance, "numId")] = key, levels, starts
 
     def number_paragraph(self, paragraph: Element) -> tuple[int, str] | None:
-        """Count a paragraph, and return its level and label if it belongs to a list."""
+        """Advance the counter of a paragraph's list. Return its depth and label, or None outside a list."""
         if (
             numbered_list := self._lists.get(self._styles.inherited_value(paragraph, "pPr/numPr/numId") or "")
         ) is None:

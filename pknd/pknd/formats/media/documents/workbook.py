@@ -112,7 +112,7 @@ def _fill_sheet(
 
 
 def _parse_cell_reference(name: str) -> tuple[int, int] | None:
-    """Find the row and column of a name such as B3."""
+    """Return the row and column of a cell reference such as B3, or None if it is invalid."""
     if (match := _CELL_REFERENCE.fullmatch(name)) is None:
         return None
     return int(match[2]), _column_number(match[1])
@@ -124,7 +124,7 @@ def _column_number(letters: str) -> int:
 
 
 class _CellFormatter:
-    """The texts and formats that the cells of a workbook share."""
+    """Formatter of cell values, with the strings and styles that a workbook's sheets share."""
 
     def __init__(self, package: Package, main: str, extraction: Extraction) -> None:
         self.day_zero = DAY_ZERO
@@ -189,6 +189,7 @@ class _CellFormatter:
 
 
 def _rich_text(text: Element) -> str:
+    """Join the runs of a rich text, with two tildes around each struck-out part."""
     if text.find("{*}r/{*}rPr/{*}strike") is None:
         return join_runs(text)
     runs = ((join_runs(run), _is_struck(run.find("{*}rPr"))) for run in text.iterfind("{*}r"))

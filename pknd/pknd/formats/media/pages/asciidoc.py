@@ -1,4 +1,4 @@
-"""What pandoc leaves of AsciiDoc: conditions, included files, and links between files."""
+"""The AsciiDoc features that pandoc does not handle: conditions, includes, and links between files."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ _INCLUDE_PREFIX = "pkn-included/"
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
-    """Settle conditions and includes, on which pandoc fails in its sandbox."""
+    """Evaluate conditions and turn includes into links, since pandoc fails on both in its sandbox.
+
+    The names of directives that cannot be evaluated are appended to `unconverted`.
+    """
     attributes: dict[str, str] = {}
     conditions: list[bool] = []
     lines: list[str] = []
@@ -71,6 +74,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
 
 def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
+    """Rewrite includes and cross-references in pandoc's HTML to point at their files, and tidy it."""
     for link in root.xpath("//a[@href]"):
         address, link_text = unquote(link.get("href")), "".join(link.itertext())
         if address.startswith(_INCLUDE_PREFIX):

@@ -37,9 +37,9 @@ from pknd.formats.media.reader import MediaReader
 
 DOCUMENT, HTML = "document", "html"
 MARKUP_SYNTAXES = ("dokuwiki", "mediawiki", "rst", "asciidoc")
-"""By pandoc's names."""
+"""The wiki markups that can be converted, under pandoc's names for them."""
 MAX_FILE_BYTES = 128 * 1024 * 1024
-"""Of a file, and of its pictures together. They are held in memory."""
+"""Limit on a file, and on its pictures in total. Both are kept in memory."""
 LOST_PICTURE_ADVICE = "paste a screenshot of each from the original"
 _SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
 _DATA_PICTURE = re.compile(r"data:(image/[\w+]+);base64,")
@@ -52,14 +52,14 @@ _UNSAFE_NAME_CHARS = re.compile(r"[^\w-]+")
 
 @dataclass(slots=True)
 class ConversionLosses:
-    """The parts of a file that its page lacks."""
+    """The parts of a file that were lost in its conversion to a page."""
 
     words: tuple[str, ...] = ()
     picture_count: int = 0
     unconverted: list[str] = field(default_factory=list)
     """Names of the templates and plugins that stay as text."""
     covered_pictures: tuple[str, ...] = ()
-    """The numbers of the pictures that may lack a covering shape."""
+    """The numbers of the pictures that a shape may have covered in the original."""
 
     def warnings(self) -> Iterator[str]:
         yield from covered_picture_warnings(self.covered_pictures)
@@ -74,7 +74,7 @@ class ConversionLosses:
 
 @value_class
 class ConvertedPage:
-    """A converted file. Its text links to `picture_count` and to the `original` by their names."""
+    """A file converted to a page. Its text links to the `pictures` and the `original` file by name."""
 
     parsed: ParsedContent
     pictures: dict[str, bytes] = field(default_factory=dict)
@@ -83,7 +83,7 @@ class ConvertedPage:
 
 
 def detect_syntax(path: Path) -> str | None:
-    """Tell how a file can become a page; None if it cannot. Blocking."""
+    """Return the syntax in which a file can be converted to a page, or None if it cannot. Blocking."""
     suffix = suffix_of(path.name)
     if suffix in WORD_PROCESSOR_SUFFIXES:
         return DOCUMENT
@@ -106,7 +106,7 @@ class PageConverter:
         self._collect_labels = cache(collect_labels)
 
     def convert(self, path: Path, syntax: str, source_content: ParsedContent) -> ConvertedPage:
-        """Convert a file. The page keeps the readers, tags and date that were `source_content` from it.
+        """Convert a file to a Markdown page, which keeps the readers, tags and date of `source_content`.
 
         Raises:
             CaptureError: the file cannot be converted. It is a `NoPandoc` if that program is missing.
@@ -213,7 +213,7 @@ def page_name(path: Path) -> str:
 
 
 class _PagePictures:
-    """Pictures of one page. Each is named after its content, so that an unchanged one stays one item."""
+    """The pictures of one page, named by their hashes so that an unchanged picture stays the same item."""
 
     def __init__(self, stem: str) -> None:
         self._stem = _UNSAFE_NAME_CHARS.sub("-", stem)[:40].strip("-") or "document"
@@ -243,13 +243,13 @@ class _PagePictures:
 
 
 def _find_covered_pictures(root: Element) -> tuple[str, ...]:
-    """Number the pictures in HTML that have a filled box floating beside them."""
+    """Return the numbers of the pictures in HTML that have a filled box floating beside them."""
     covered = set(root.xpath("//*[contains(@style, 'absolute')][contains(@style, 'background')]/..//img"))
     return tuple(str(number) for number, picture in enumerate(root.iter("img"), 1) if picture in covered)
 
 
 def _leading_heading(root: Element, *, may_come_late: bool) -> str:
-    """Find the heading with which a text begins. Notices may stand before one of the highest level."""
+    """Return the heading that begins a text, or "". With `may_come_late`, notices may precede an `h1`."""
     if (first := next(root.iter("h1", "h2", "h3"), None)) is None:
         return ""
     text = str(first.xpath("normalize-space()"))

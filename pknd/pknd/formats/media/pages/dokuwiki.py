@@ -25,7 +25,7 @@ _LINK = re.compile(
 )
 _BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*\|?([^<>\n]*)>")
 _INTERNAL_URL_PREFIX = "https://dokuwiki.invalid/"
-"""Stands before the ids of pages and files, so that pandoc passes them on unchanged."""
+"""Prefix for the ids of pages and files, so that pandoc passes them on unchanged."""
 _EVERYBODY_GROUPS = frozenset({"@ALL", "@user"})
 
 
@@ -81,14 +81,14 @@ def _has_heading(path: Path) -> bool:
 
 
 def is_page(path: Path) -> bool:
-    """Tell whether a text file is a page, by its place or by its first heading."""
+    """Tell whether a text file is a DokuWiki page, by its folder or by its first heading."""
     return _has_heading(path) or any(
         ancestor.name == "pages" and _is_data_folder(ancestor.parent) for ancestor in path.parents
     )
 
 
 def is_internal_file(path: Path, data_dir: Path) -> bool:
-    """Tell whether a file is no page or medium, but an old revision, an index, a setting or the program."""
+    """Tell whether a file is DokuWiki's own (an old revision, index, setting or code) and not content."""
     if not path.is_relative_to(data_dir):
         return True
     first = path.relative_to(data_dir).parts[0]
@@ -98,8 +98,11 @@ def is_internal_file(path: Path, data_dir: Path) -> bool:
 
 
 class AccessControlList:
-    """The access control list of a wiki. A page is restricted if a reader of the wiki as a whole cannot
-    read it. In doubt it is. An unreadable list raises OSError."""
+    """The access control list of a DokuWiki. An unreadable list raises OSError.
+
+    A page is restricted if somebody who may read the wiki as a whole cannot read that page. In doubt it
+    counts as restricted.
+    """
 
     def __init__(self, data_dir: Path) -> None:
         self._data_folder = data_dir
@@ -144,7 +147,10 @@ class AccessControlList:
         )
 
     def _may_read(self, groups: frozenset[str], scopes: list[str]) -> bool:
-        """The nearest scope that names one of a person's groups decides, by its highest level."""
+        """Tell whether a member of `groups` may read.
+
+        The nearest scope that names one of the groups decides, by its highest level.
+        """
         for scope in scopes:
             if levels := [
                 level for principal, level in self._rules.get(scope, {}).items() if principal in groups
@@ -154,7 +160,7 @@ class AccessControlList:
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
-    """Mark the wiki's own links, and keep the syntax of plugins as text."""
+    """Mark the wiki's internal links, and keep plugin syntax as text, with its names in `unconverted`."""
 
     def rewrite_link(match: re.Match[str]) -> str:
         name = (match["page"] or match["media"] or "").strip()
@@ -182,6 +188,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
 
 def resolve_links(root: Element, path: Path) -> Element:
+    """Rewrite the marked links in pandoc's HTML to point at their files, and tidy it."""
     pages = next((ancestor for ancestor in path.parents if ancestor.name == "pages"), path.parent)
     for link in root.iter("a", "img"):
         key = "href" if link.tag == "a" else "src"
@@ -207,7 +214,7 @@ def resolve_links(root: Element, path: Path) -> Element:
 
 
 def _id_to_path_parts(name: str, namespace: tuple[str, ...]) -> list[str]:
-    """Spell an id as the parts of its file's path. One with a colon but no leading dot is absolute."""
+    """Convert a DokuWiki id to the parts of a path. An id with a colon but no leading dot is absolute."""
     name = re.sub(r"^(\.+)(?=[^.:])", r"\1:", name.partition("?")[0].strip().lower().replace(";", ":"))
     parts = list(namespace) if name.startswith(".") or ":" not in name else []
     for part in (f"{name}start" if name.endswith(":") else name).split(":"):

@@ -23,7 +23,7 @@ _RST_FIRST_TITLE, _ADOC_FIRST_TITLE = re.compile(f"(?m)^{_RST_TITLE}"), re.compi
 
 @value_class
 class Label:
-    """A place in a file. `title` is the heading there, if any."""
+    """A link target in a file. `title` is the heading there, if any."""
 
     path: Path
     title: str
@@ -32,12 +32,14 @@ class Label:
 
 @value_class
 class LabelIndex:
+    """A project's labels by their `label_key`, and the title of each file."""
+
     by_name: dict[str, Label]
     titles: dict[Path, str]
 
 
 def find_project_root(folder: Path, suffix: str) -> Path:
-    """Find the top of the project in which a folder lies."""
+    """Return the root folder of the Sphinx or AsciiDoc project that contains a folder."""
     ancestors = [folder, *folder.parents][:_MAX_FOLDER_LEVELS]
     for ancestor in ancestors:
         if (ancestor / "conf.py").is_file() or (ancestor / "antora.yml").is_file():
@@ -73,7 +75,7 @@ def collect_labels(project: Path, suffix: str) -> LabelIndex:
 
 
 def label_key(name: str) -> str:
-    """Reduce a label to what all its spellings share. Modular AsciiDoc appends a context."""
+    """Normalise a label's name for lookup, without the context suffix that modular AsciiDoc appends."""
     return " ".join(name.casefold().removesuffix("_{context}").split())
 
 

@@ -1,4 +1,4 @@
-"""The words that pandoc leaves out of a page."""
+"""Detection of the words that pandoc leaves out of a page."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _PROSE = lazy_pattern(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0
 
 
 def words_lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:
-    """List the first words of a source's sentences that are nowhere in pandoc's HTML."""
+    """List the first few words of a source's prose that are missing from pandoc's HTML."""
     prose = " ".join(_PROSE.findall(_HIDDEN_MARKUP[syntax].sub("\n", source + "\n"))).lower()
     # A sentence may stand twice in a source, as a link and as its target.
     return lost_words(" ".join(dict.fromkeys(words_in(prose))), unquote(unescape(output)).lower())

@@ -1,4 +1,4 @@
-"""What pandoc leaves of MediaWiki's markup: templates, and links by title."""
+"""The MediaWiki features that pandoc does not handle: templates, and links by title."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _FILE_NAMESPACE = re.compile(r"(?i)^:?(?:media|file|image):")
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
-    """Escape templates, so that their text stays. pandoc would drop them."""
+    """Escape templates so that pandoc keeps their text, and append their names to `unconverted`."""
     depth = 0
 
     def escape_token(match: re.Match[str]) -> str:
@@ -38,7 +38,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
 
 def resolve_links(root: Element, suffix: str) -> Element:
-    """Lead links to the files that are named after their titles."""
+    """Point each wiki link in pandoc's HTML at the file that is named after its title, and tidy the HTML."""
     for link in root.xpath("//a[contains(@class, 'wikilink') or @title = 'wikilink']"):
         title, _, anchor = unquote(link.get("href", "")).partition("#")
         if title.lower().startswith("category:"):

@@ -1,4 +1,4 @@
-"""The program pandoc, which converts wiki markup to HTML. It is used where the user has installed it."""
+"""Wrapper of the program pandoc, which converts wiki markup to HTML if the user has installed it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _RENAMED_OPTIONS = {"--no-highlight": "--syntax-highlighting=none", "--mathjax":
 
 
 class NoPandoc(CaptureError):
-    """Error for markup that no installed pandoc reads. `required_version` names the version."""
+    """pandoc is missing, or too old for a file's markup. `required_version` says what to install."""
 
     def __init__(self, path: Path, required_version: str) -> None:
         super().__init__(
@@ -51,7 +51,7 @@ class Pandoc:
         return [new if new.partition("=")[0] in help_text else old for old, new in _RENAMED_OPTIONS.items()]
 
     def to_html(self, text: str, syntax: str, path: Path) -> str:
-        """Convert the text of a file. Blocking. Raises CaptureError."""
+        """Convert a file's text to HTML, or raise CaptureError. Blocking."""
         if self._version < (min_version := _MIN_VERSION_BY_SYNTAX.get(syntax, _MIN_SANDBOX_VERSION)):
             raise NoPandoc(
                 path, f"pandoc {'.'.join(map(str, min_version))} or newer" if self._version else "pandoc"

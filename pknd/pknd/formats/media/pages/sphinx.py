@@ -1,4 +1,4 @@
-"""What Sphinx adds to reStructuredText: tables of contents, and links by roles."""
+"""The Sphinx features that pandoc does not handle: tables of contents, includes, and links by roles."""
 
 from __future__ import annotations
 
@@ -44,6 +44,8 @@ def _expand_glob(entry: str, path: Path, project: Path) -> list[str]:
 
 
 def resolve_links(root: Element, path: Path, project: Path, labels: LabelIndex) -> Element:
+    """Rewrite Sphinx roles such as `:doc:` and `:ref:` in pandoc's HTML to links or text, and tidy it."""
+
     def resolve_path(name: str) -> Path:
         return Path(
             os.path.normpath(project / name.lstrip("/") if name.startswith("/") else path.parent / name)

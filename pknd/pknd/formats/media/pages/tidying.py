@@ -1,4 +1,4 @@
-"""Footnotes, notices, formulas and code in the HTML of pandoc and Mammoth, as Markdown has them."""
+"""Rewriting of footnotes, callouts, formulas and code in pandoc's and Mammoth's HTML, for Markdown."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from urllib.parse import quote
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 
 RAW_MARKDOWN_TAG = "pkn-markdown"
-"""Tag of an element whose text is finished Markdown."""
+"""Tag of an element whose `text` attribute is Markdown that needs no conversion."""
 _FOOTNOTE_ID = re.compile(r"(?:fn|footnote-|endnote-)\d+")
 _CALLOUTS = {
     **{kind: kind for kind in ("note", "tip", "important", "warning", "caution", "danger")},
@@ -27,14 +27,14 @@ def raw_markdown_of(element: Element) -> str | None:
 
 
 def replace_element(element: Element, tag: str, content: str = "", **attributes: str) -> None:
-    """Replace an element by another one."""
+    """Give an element a new tag, text and attributes in place, and drop its children."""
     element.clear(keep_tail=True)
     element.tag, element.text = tag, CONTROL_CHARS.sub("", content)
     element.attrib.update({name: CONTROL_CHARS.sub("", value) for name, value in attributes.items()})
 
 
 def relative_href(target: Path, source: Path, anchor: str = "") -> str:
-    """Write the link from one file to another."""
+    """Return the relative link from the file `source` to the file `target`."""
     path = "" if anchor and target == source else Path(os.path.relpath(target, source.parent)).as_posix()
     return quote(path, errors="replace") + (f"#{quote(anchor)}" if anchor else "")
 
@@ -67,7 +67,7 @@ def convert_footnotes(root: Element) -> Element:
 
 
 def tidy_pandoc_html(root: Element) -> Element:
-    """Translate the classes of pandoc's HTML."""
+    """Rewrite pandoc's code blocks, formulas, callouts and anchors for the conversion to Markdown."""
     for element in list(root.iter("div", "pre", "span")):
         classes = element.get("class", "").split()
         if element.tag == "pre" and classes:

@@ -1,1 +1,1 @@
-"""Import of Confluence spaces, from their HTML and their XML export."""
+"""Import of Confluence spaces from their HTML, XML and CSV exports."""

@@ -89,7 +89,7 @@ _PRIVACY_REASONS = {
 _INTERNAL_FILES = re.compile(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
-"""Files that Confluence writes for itself. The report names all other files that no page has."""
+"""Regex for Confluence's internal files. Any other file that belongs to no page is reported."""
 _TABLE_FILE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
 _TAG = re.compile(r"</?\w[^<>]*>")
 _LINK_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
@@ -120,7 +120,7 @@ def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, 
         tables = TableReader(archive, files, entities, out.name)
         yield from tables.read()
         for page_id, page in entities.by_class["Page"].items():
-            # A table that is cut between two rows looks complete.
+            # A CSV file that is truncated between two rows looks complete.
             if _status(page) == "current" and page_id not in entities.by_class["BodyContent"]:
                 out.omissions.add(_PAGES_WITHOUT_TEXT, page.get("title", ""))
         files = [
@@ -216,7 +216,10 @@ class _Site:
             out.omissions.add(_TEMPLATES, fields.get("name", ""))
 
     def _has_draft_changes(self, draft_id: str, draft: Fields) -> bool:
-        """Tell whether a draft has other words or targets than its page. Cloud keeps one for every page."""
+        """Tell whether a draft's title, text or links differ from those of its page.
+
+        Confluence Cloud keeps a draft for every page.
+        """
 
         def comparable_content(page_id: str, fields: Fields) -> tuple[str | None, str, list[str]]:
             text = self._entities.read_body(page_id, fields)[0]
@@ -309,7 +312,7 @@ class _Site:
         }
 
     def _why_hidden(self, page_id: str) -> OmissionKind | None:
-        """Return why Confluence hid the page with the id `page_id` (draft or restricted), or None if visible.
+        """Return why Confluence hid a page (draft or restricted), or None if it was visible.
 
         A page below a hidden page is hidden too.
         """
@@ -434,6 +437,7 @@ def _status(fields: Fields) -> str:
 
 
 def _parse_number(text: str | None) -> int:
+    """Parse an integer. Return 2**63, which sorts last, if the text is missing or invalid."""
     return int(text) if text and re.fullmatch("-?[0-9]{1,18}", text) else 2**63
 
 

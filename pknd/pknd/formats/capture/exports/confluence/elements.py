@@ -51,6 +51,7 @@ def rewrite_element(element: Element, tag: str, text: str | None = None, **attri
 
 
 def add_child(parent: Element, tag: str, text: str = "", **attributes: str) -> Element:
+    """Append a new `tag` element with the given text and attributes to `parent`, and return it."""
     child = rewrite_element(parent.makeelement(tag), tag, text, **attributes)
     parent.append(child)
     return child
@@ -64,6 +65,7 @@ def add_checkbox(list_item: Element, *, is_checked: bool) -> None:
 
 
 def element_text(element: Element | None) -> str:
+    """Return all text within an element, with its whitespace collapsed."""
     return "" if element is None else " ".join("".join(element.itertext()).split())
 
 

@@ -1,4 +1,4 @@
-"""The objects in a dump of Confluence's database, and their reading from `entities.xml`."""
+"""Index of the objects in a dump of Confluence's database, and the reader of `entities.xml`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Fields = dict[str, str]
 """Properties of a Confluence object, by name. References to other objects are space-separated ids."""
 
 OTHER_CLASS = "Other"
-"""Class for entries of the page tree that have no text, such as whiteboards and databases."""
+"""Object class for entries of the page tree that have no text, such as whiteboards and databases."""
 _CONTENT_PROPERTIES = ("title", "contentStatus", "creationDate", "bodyContents", "contentPermissionSets")
 _PAGE_PROPERTIES = (
     *_CONTENT_PROPERTIES,
@@ -85,6 +85,7 @@ class EntityIndex:
         self._object_count = self._char_count = 0
 
     def read_xml(self, file: IO[bytes]) -> Generator[int, None, None]:
+        """Add the objects in `entities.xml` to the index. Yield 0 after each, so the caller can pause."""
         for element in stream_xml_elements(file, self._out.name, "object"):
             kind = element.get("class") if element.get("class") in _PROPERTIES_BY_CLASS else OTHER_CLASS
             if kind != OTHER_CLASS or element.find("property[@name='parent']/id") is not None:
@@ -106,7 +107,7 @@ class EntityIndex:
         return self._spool.read(size).decode(), self.by_class["BodyContent"][body].get("bodyType") == "0"
 
     def add(self, kind: str, object_id: str, properties: Fields) -> None:
-        """Keep the object of the class `kind` with the id `object_id` and the properties `properties`."""
+        """Add an object of the Confluence class `kind` to the index, with only the needed properties."""
         if properties.get("originalVersion") or properties.get("originalVersionId"):
             # An earlier version, or the unpublished changes of a page.
             if properties.get("contentStatus") == "draft":

@@ -96,6 +96,7 @@ class _HtmlExportReader:
         self._base_url_counts = Counter[str]()
 
     def read(self) -> Generator[int, None, None]:
+        """Read the page tree and assign attachments to pages. Yield 0 after each HTML file."""
         names = [name for name in self._entries if name.endswith(".html") and "attachments/" not in name]
         for name in sorted(names, key=lambda name: not _is_index(name)):
             root = self._parse_entry(self._entries[name])

@@ -38,7 +38,7 @@ def record_anchors(page: ConfluencePage, body: Element) -> None:
         if not slug:
             continue
         if next(heading.iterancestors("td", "th"), None) is not None:
-            # Within a cell it becomes a line in bold, which needs an anchor of its own.
+            # In a table cell a heading becomes a bold line, which needs an anchor of its own.
             heading.set("data-anchor", "")
             heading.set("id", heading.get("id") or slug)
             fragment, number = heading.get("id"), ""

@@ -43,8 +43,7 @@ class Attachment:
 class ConfluencePage:
     """Confluence page or blog post.
 
-    `private_reason` is the reason why the imported page must stay private, such as being a draft, or "" for
-    none.
+    `private_reason` says why the imported page must stay private, such as being a draft. It is "" otherwise.
     """
 
     id: str
@@ -106,7 +105,7 @@ def assign_paths(pages: Iterable[ConfluencePage], out: ConversionOutput) -> list
 
 
 def _assign_attachment_paths(pages: list[ConfluencePage], out: ConversionOutput) -> None:
-    # The older of two equal names keeps it, so a newer export changes few links.
+    # Of two attachments with the same name the older keeps it, so a newer export changes few links.
     for attachment in sorted(
         (attachment for page in pages for attachment in page.attachments),
         key=lambda attachment: attachment.id.zfill(20),

@@ -27,7 +27,7 @@ from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 _CONDITIONAL_PASSAGES = OmissionKind(
     "passage for some readers only", "passages for some readers only", "left out", "copy it from the old wiki"
 )
-# The export writes the end of a section within its own as `]] >`.
+# The export writes the end of a nested CDATA section as `]] >`.
 _CDATA = re.compile(r"<!\[CDATA\[(.*?)(?:\]\] ?>|\Z)", re.DOTALL)
 _NAMESPACE_PREFIX = re.compile(r"<(/?)(ac|ri|at):")
 _SELF_CLOSING_TAG = re.compile(r"<(?!br|hr|img|col)([\w-]++)((?>[^<>/]++|/(?!>))*+)/>")
@@ -49,7 +49,7 @@ _FORMULA_MACROS = ("mathinline", "mathblock", "latex")
 _NON_CONTENT_TAGS = re.compile(
     r"ac-(?:(?:default-|adf-)?parameter|adf-(?:attribute|fallback)|placeholder|task-(?:id|uuid|status))"
 )
-"""Tags of settings, and of second copies."""
+"""Regex for the tags that hold settings, or a second copy of the content."""
 _PANEL_CALLOUTS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
 _MAX_LISTED_PAGES = 500
 """Maximum number of child pages that macros list on one page. A record holds about that many links."""
@@ -82,6 +82,7 @@ class StorageConverter:
         self._listing_budget = _MAX_LISTED_PAGES
 
     def convert(self, body: Element) -> None:
+        """Convert `body` to plain HTML in place, and report any words that get lost."""
         expected = displayed_text(body, _is_non_text)
         # The innermost come first, so that a macro finds its content converted.
         for element in reversed(list(body.iter("*"))):

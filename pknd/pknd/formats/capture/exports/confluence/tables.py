@@ -1,4 +1,4 @@
-"""The tables of Confluence Cloud's CSV export, read as the objects that an XML export has.
+"""Reading of Confluence Cloud's CSV export into the same objects that an XML export has.
 
 Atlassian does not document the tables. Pages stay private wherever the meaning of a restriction is in doubt.
 """
@@ -56,7 +56,7 @@ _PLAIN_TABLES = (
     ("content_perm_set", "ContentPermissionSet", ("id", "cont_perm_type", "content_id")),
     ("content_perm", "ContentPermission", ()),
 )
-"""Tables with one object in each row: name, class and required columns. The first of these has the id."""
+"""Tables with one object per row, as (name, class, required columns). The first column has the id."""
 _RESTRICTION_TABLES = ("content_perm_set", "content_permissions")
 _ALL_USERS = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
 _MAX_ROWS = 10_000_000
@@ -66,7 +66,7 @@ _MAX_COMMAS = 2_000_000
 
 
 class TableReader:
-    """Reader of the tables that lie beside `content.csv`, in the folder `folder` of an archive."""
+    """Reader of the CSV tables that lie beside `content.csv` in an archive. It adds them to `entities`."""
 
     def __init__(self, archive: ZipFile, files: Sequence[ZipInfo], entities: EntityIndex, name: str) -> None:
         self._archive, self._entities, self._export_name = archive, entities, name
@@ -123,7 +123,7 @@ class TableReader:
             yield 0
 
     def _are_restrictions_understood(self) -> bool:
-        """Tell whether each restriction names its page, and no unknown table has further ones."""
+        """Tell whether every restriction names its page, and no unknown table holds restrictions."""
         rules, grants = (
             self._entities.by_class[kind] for kind in ("ContentPermissionSet", "ContentPermission")
         )

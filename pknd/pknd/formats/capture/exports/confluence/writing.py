@@ -46,7 +46,7 @@ _OLD_WIKI_LINKS = OmissionKind(
 
 
 class PageWriter:
-    """Writer of Confluence pages as Markdown files. Call `arrange` first, to give each page its file path.
+    """Writer of Confluence pages as Markdown files. Call `assign_paths` on the pages first.
 
     `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
     """
@@ -111,7 +111,7 @@ class PageWriter:
             return None
         owner = target if isinstance(target, ConfluencePage) else target.page
         if owner.private_reason and not page.private_reason:
-            # Its path would tell the titles of the pages above it.
+            # Its path would reveal the titles of its parent pages.
             self._out.omissions.add(_PRIVATE_LINKS, page.title)
             rewrite_element(element, "span", element.get("alt") or "" if element.tag == "img" else None)
             return None
