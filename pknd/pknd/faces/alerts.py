@@ -1,4 +1,4 @@
-"""The one list of present troubles, which status, doctor and the web interface show."""
+"""The list of current alerts, which `pkn status`, `pkn doctor` and the web interface show."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from pknd.storage.environment import Environment
 AlertCheck = Callable[[], Awaitable[Iterable[Alert]]]
 
 _CHECK_INTERVAL_SECONDS = 3600.0
-"""Between two looks that nobody has asked for. They date the alerts that bring no time of their own."""
+"""The time between two background checks. They date the alerts that have no start time of their own."""
 
 
 class AlertList:
-    """Asks each source for what is wrong now, so no alert outlasts its cause."""
+    """Collector of alerts. It runs its checks on each request, so no alert outlasts its cause."""
 
     def __init__(self, env: Environment) -> None:
         self._env, self._failure_streaks = env, STREAKS.get({})
@@ -31,22 +31,28 @@ class AlertList:
         self._first_seen: dict[AlertCheck, dict[Alert, int]] = {}
 
     def add_check(self, check: AlertCheck, *, slow: bool = False) -> None:
-        """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""
+        """Add a source of alerts, which runs for each status request and each home view.
+
+        A `slow` check runs only for `pkn doctor`.
+        """
         self._checks.append((check, slow))
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
-        # The damage is told by itself, and a check could fail on it.
+        """Run the checks, and return the current alerts. `thorough` includes the slow checks."""
+        # Damage to the store is reported separately, and a check could fail on it.
         if self._env.store.is_damaged:
             return ()
         checks = [check for check, slow in self._checks if thorough or not slow]
         return tuple(dict.fromkeys([alert for check in checks for alert in await self._run_check(check)]))
 
     async def run(self) -> None:
+        """Run the checks at intervals, so that each alert has a start time."""
         while True:
             await asyncio.sleep(_CHECK_INTERVAL_SECONDS)
             await self.alerts()
 
     async def _run_check(self, check: AlertCheck) -> list[Alert]:
+        """Run one check, and give each of its alerts the time at which it first appeared."""
         try:
             alerts = list(await check())
         except Exception as error:
@@ -55,7 +61,7 @@ class AlertList:
             summary = summarise_error(error)
             alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
         previous, now = self._first_seen.get(check, {}), self._env.now()
-        # A trouble stays the same when a number in its sentence changes.
+        # An alert keeps its start time when only a number in its message changes.
         since_by_code = {alert.code: since for alert, since in previous.items() if alert not in alerts}
         first_seen = self._first_seen[check] = {
             alert: min(alert.since or previous.get(alert) or since_by_code.get(alert.code, now), now)

@@ -1,4 +1,4 @@
-"""Teams' mailboxes in the shapes of the control API, and the question to members for the place."""
+"""The control API's operations on team mailboxes, and the alert that asks for a mailbox's place."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ from pknd.storage.store.store import Store
 
 @value_class
 class MailboxApi:
+    """Adapter that calls the mailbox service, and returns its states in the shapes of the control API."""
+
     store: Store
     people: CurrentView
     mailboxes: Mailboxes
@@ -29,6 +31,7 @@ class MailboxApi:
         return await self._describe_state(await self.mailboxes.state(team))
 
     async def use(self, team: str, request: MailboxRequest) -> Mailbox:
+        """Start using a team's mailbox, at the place in the request or else at its known address."""
         place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
         if not place.address.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _name_place_hint(team))
@@ -38,15 +41,18 @@ class MailboxApi:
         return await self._describe_state(state)
 
     async def stop(self, team: str) -> Mailbox:
+        """Stop using a team's mailbox on this machine, and stop asking the user for its place."""
         state = await self.mailboxes.turn_off(team)
         if (circle := state.circle) and (hint := state.hint):
             await self.store.write(lambda db: MAILBOX_OFF.of(circle).put(db, hint))
         return await self._describe_state(state)
 
     async def end(self, team: str) -> Mailbox:
+        """End a team's mailbox for all members."""
         return await self._describe_state(await self.mailboxes.end(team))
 
     async def decide_guest(self, team: str, decision: GuestDecision) -> Mailbox:
+        """Admit or decline a guest whose invitation link has expired."""
         await self.mailboxes.decide_on_guest(team, decision)
         return await self.mailbox(team)
 
@@ -57,6 +63,7 @@ class MailboxApi:
         return await self.mailboxes.join(request, request.mailbox.address, login=_read_login(request.mailbox))
 
     async def alerts(self) -> list[Alert]:
+        """Return an alert for each mailbox whose place the user still has to name on this machine."""
         without_place = [
             await self._describe_state(state) for state in await self.mailboxes.states() if not state.address
         ]

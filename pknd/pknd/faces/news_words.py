@@ -1,4 +1,4 @@
-"""A line of news in the words of the inbox and of notifications."""
+"""The wording of a line of news, for the inbox and for notifications."""
 
 from __future__ import annotations
 
@@ -8,7 +8,11 @@ from pkn_protocol.values import value_class
 
 @value_class
 class NewsWording:
-    """`action` stands between a person's name and the title, which leads to `address`."""
+    """The parts of a sentence about one line of news.
+
+    `action`, such as "commented on", stands between a person's name and the item's title. The title links to
+    `address`.
+    """
 
     action: str
     address: str
@@ -16,6 +20,7 @@ class NewsWording:
 
 
 def describe_news(line: NewsLine) -> NewsWording:
+    """Choose the action phrase, the link and the quotation for a line of news."""
     address, comment = f"/items/{line.item.item}", line.comment
     if line.since is not None:
         address += f"/changes?since={line.since}"

@@ -28,14 +28,17 @@ _CAUSE_TEXTS = {
     COPY: "an earlier copy of the database came back",
 }
 _PRIVACY_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
-"""Settings that decide what others learn."""
+"""The settings that decide what other people learn about the user."""
 _MAX_NAMED_PEOPLE = 12
 _MAX_WARNING_CHARS = 600
-"""The warning travels in a header."""
+"""The warning must be short, since it is sent in an HTTP header."""
 
 
 class SharingReview:
-    """Lister of all that an earlier state would share. `on_resumed` is awaited after the user's yes."""
+    """Review of everything that the daemon would share after it has gone back to an earlier state.
+
+    Sharing stays paused until the user confirms the list. `on_resumed` is awaited after that.
+    """
 
     def __init__(
         self,
@@ -61,6 +64,7 @@ class SharingReview:
         return [Alert("paused", text, Notice("", NextStep(Step.REVIEW)))]
 
     async def review(self) -> Review:
+        """List everything that waits to be shared, with a digest of the list for `resume`."""
         if not self._pause.is_active:
             return Review(waiting=False)
         entries = tuple([entry async for entry in self._list_entries()])
@@ -68,6 +72,7 @@ class SharingReview:
         return Review(True, _describe_cause(self._pause), entries, digest)
 
     async def resume(self, digest: str | None = None) -> Review:
+        """End the pause of sharing. Refuse if the list no longer has the given digest."""
         if self._pause.is_active:
             if digest is not None and digest != (await self.review()).digest:
                 raise DomainError(
@@ -121,7 +126,10 @@ class SharingReview:
 
 
 def stale_readers_warning(pause: SharingPause, view: PeopleView, default_audience: str) -> str | None:
-    """Name the readers of an earlier state, for a user who shares something; None without a pause."""
+    """Build the warning that the user's readers may be out of date, or return None unless paused.
+
+    It names the readers of the restored state, for a user who shares something.
+    """
     if not pause.is_active:
         return None
     facts = [

@@ -1,6 +1,7 @@
-"""The services that the socket and the web interface call.
+"""The services that the control socket and the web interface call.
 
-A Protocol stands for a class that this file may not import: one that uses this list.
+Each Protocol stands for a class that this file may not import, because that class uses `Services`.
+
 All references come as the user typed them; services resolve them. A service refuses with `DomainError`; any
 other exception is a fault, logged and answered with 500. Iterators are closed (`aclose`) when the client goes
 away, and must end their work then.
@@ -26,15 +27,17 @@ from pknd.transfer.wiring import TransferWing
 
 
 class ReviewService(Protocol):
-    """Sharing that waits after an earlier state came back."""
+    """The review that ends the pause of sharing after a restore, a repair or a recovery."""
 
     async def review(self) -> Review: ...
 
     async def resume(self, digest: str | None = None) -> Review:
-        """End the pause, unless the entries are others than those with this digest."""
+        """End the pause of sharing. Refuse if the list no longer has the given digest."""
 
 
 class StatusService(Protocol):
+    """The daemon's status, its alerts, and the notices that the user can dismiss."""
+
     async def status(self) -> Status: ...
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
@@ -48,24 +51,24 @@ class StatusService(Protocol):
     async def dismiss_leads(self) -> None: ...
 
     def stale_readers_warning(self) -> str | None:
-        """Name the user's readers while they may be out of date."""
+        """Return a warning that names the user's readers, while they may be out of date."""
 
 
 class BrowserService(Protocol):
-    """The web interface."""
+    """Control of the web interface: starting it, admitting browsers, and stopping it."""
 
     async def open(self, target: str = "/") -> str:
-        """Serve the web interface, and invite one browser by the address that this returns."""
+        """Start the web interface, and return an address that admits one browser."""
 
     async def open_join_form(self, invitation: str) -> str:
-        """The same, for the form that joins with this invitation."""
+        """Return an address that admits one browser, and opens the join form with this invitation."""
 
     async def stop_and_sign_out(self) -> None:
         """Stop the web interface, and forget the browsers that were let in."""
 
 
 class PhoneService(Protocol):
-    """Browsers of phones."""
+    """Pairing of phone browsers with the web interface."""
 
     async def pair(self) -> Pairing: ...
 
@@ -76,7 +79,7 @@ class PhoneService(Protocol):
 
 @value_class
 class Services:
-    """The wings, and the services that the faces share."""
+    """The daemon's subsystems, and the services that the control API and the web interface share."""
 
     social: SocialWing
     network: NetworkWing
@@ -93,4 +96,4 @@ class Services:
     stop: Callable[[], None]
     """Asks the daemon to end, and returns at once."""
     problems: Callable[[], tuple[str, ...]]
-    """What the user has to know, whatever they ask for."""
+    """Returns the problems that the user must be told of, whatever the request."""

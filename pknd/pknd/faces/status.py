@@ -34,7 +34,7 @@ _OPEN_PORT_DEFAULT = OpenDefault(
 
 
 class StatusReport(AlertList):
-    """Report on the daemon as a whole."""
+    """Source of the daemon's overall status and of its alerts."""
 
     def __init__(
         self,
@@ -70,7 +70,7 @@ class StatusReport(AlertList):
         return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)
 
     async def undismissed_defaults(self) -> tuple[OpenDefault, ...]:
-        """The same, until the user has dismissed them in the browser."""
+        """Return the exposing defaults, or none once the user has dismissed their notice in the browser."""
         defaults = () if self._env.store.is_damaged else await self.exposing_defaults()
         return () if not defaults or await self._env.store.read(DEFAULTS_NOTICE_READ.exists) else defaults
 
@@ -78,6 +78,7 @@ class StatusReport(AlertList):
         await self._env.store.write(lambda db: DEFAULTS_NOTICE_READ.put(db, b""))
 
     async def leads(self) -> LeadsState:
+        """Count the stored items and authors of leads, and say whether the user gives leads."""
         setting = self._config.config.give_leads
         lead_totals = await self._env.store.read(lead_counts)
         return LeadsState(
@@ -85,7 +86,11 @@ class StatusReport(AlertList):
         )
 
     async def undismissed_leads(self) -> LeadsState | None:
-        """The same, while the browser is yet to tell or ask a user who has a friend to name."""
+        """Return the state of leads if the browser should show its notice about them, else None.
+
+        The notice is for a user who has a friend to name, has not chosen the setting, and has not dismissed
+        it.
+        """
         needs_notice = self._config.config.give_leads is None and bool(self._people.view.trusted)
         if (
             not needs_notice

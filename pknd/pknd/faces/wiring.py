@@ -24,6 +24,8 @@ from pknd.transfer.wiring import TransferWing
 
 
 class FacesWing:
+    """The subsystem of front ends. It creates their services, and registers all sources of alerts."""
+
     def __init__(
         self,
         storage: StorageWing,

@@ -1,4 +1,4 @@
-"""The service behind each route."""
+"""The binding of each route of the control API to the service that answers it."""
 
 from __future__ import annotations
 
@@ -62,22 +62,24 @@ _Written = TypeVar("_Written", items.Published, remarks.Remark)
 
 
 class EditBases:
-    """Memory of the joined texts that clients got, for those that know `base` but not `shown`.
+    """Cache of the versions in each merged text that a client got, for clients that do not send `shown`.
 
-    Such a client names one version as the base of its edit. The others would stay beside the edit, and
-    bring back the lines that the user changed or deleted.
+    Such a client names only one version as the `base` of its edit. The other versions would stay beside the
+    edit, and bring back the lines that the user changed or deleted.
     """
 
     def __init__(self) -> None:
         self._shown_by_base: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MAX_REMEMBERED_BASES)
 
     def remember(self, detail: ItemDetail) -> None:
+        """Remember the versions that were merged into the text of an item that a client gets."""
         self._shown_by_base.pop(detail.id, None)
         # A newer version may have come while an editor was open on this one.
         if len(detail.shown) > 1 and detail.shown[0] == detail.id:
             self._shown_by_base[detail.id] = detail.shown
 
     def fill_in_shown(self, request: EditRequest) -> EditRequest:
+        """Add the remembered versions to an edit request that has no `shown`."""
         return replace(request, shown=request.shown or self._shown_by_base.get(request.base or "", ()))
 
 
@@ -186,6 +188,7 @@ def _bind_items(router: Router, services: Services) -> None:
         )
 
     async def with_undelivered(writing: Awaitable[_Written]) -> _Written:
+        """Await a write, and add the delivery state of its record to the result."""
         written = await writing
         return replace(written, undelivered=await services.network.deliveries.status_of_record(written.id))
 

@@ -1,4 +1,4 @@
-"""Contents of items as the body of an answer, whole or in part."""
+"""Sending of an item's content as an HTTP response body, complete or as a byte range."""
 
 from __future__ import annotations
 
@@ -22,8 +22,11 @@ _MEDIA_TYPE = re.compile(r"[A-Za-z0-9][\w!#$&^.+-]{0,126}/[A-Za-z0-9][\w!#$&^.+-
 
 
 def read_byte_range(request: web.Request) -> tuple[int, int | None]:
-    """First byte and the end (exclusive) of `Range: bytes=FIRST-[LAST]`; the whole without one. Other ranges
-    are passed over, as RFC 9110 allows: the answer is the whole, then."""
+    """Return the first byte and the exclusive end that `Range: bytes=FIRST-[LAST]` asks for.
+
+    Without that header the result is `(0, None)`, the complete content. Other forms of range are ignored, as
+    RFC 9110 allows.
+    """
     return _parse_range(request) or (0, None)
 
 
@@ -38,10 +41,10 @@ def _parse_range(request: web.Request) -> tuple[int, int | None] | None:
 async def send_content(
     request: web.Request, content: PayloadContent, *, inline: bool = False, policy: str | None = None
 ) -> web.StreamResponse:
-    """Send the content as the body. Where it breaks off, the connection is cut before Content-Length.
+    """Send content as the response body. If it breaks off, cut the connection before Content-Length.
 
-    `inline`: in the browser's window, where it can; else it is saved under its name. `policy` is a
-    Content-Security-Policy.
+    With `inline` the browser displays the content if it can; otherwise it saves it under its name. `policy`
+    is a Content-Security-Policy.
     """
     response = web.StreamResponse()
     if policy is not None:
@@ -51,7 +54,8 @@ async def send_content(
     )
     end = content.size if content.end is None else content.end
     size = end - content.start
-    # Also for a range over all. After a 200, Safari waits for all that lies before each jump.
+    # Answer 206 also if the range covers everything. After a 200, Safari waits for all bytes before each seek
+    # position.
     if _parse_range(request) is not None and (content.size or content.start):
         if not size:
             raise DomainError(

@@ -1,4 +1,4 @@
-"""Acts that change something: once begun they are finished, whether or not the client is still there."""
+"""Requests that change something. Once begun they are finished, even if the client disconnects."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from pknd.faces.control.replies import SHUTDOWN_SECONDS, Handler
 
 
 class Mutations:
-    """The changing requests under way. A client that goes away ends its reading requests, but not these."""
+    """The running requests that change something. Unlike reads, they outlive a client that disconnects."""
 
     def __init__(self) -> None:
         self._tasks = Tasks(on_error=None)
 
     def shield(self, handler: Handler) -> Handler:
-        """The handler as one that a client's going away does not stop halfway."""
+        """Wrap a handler so that it runs to its end even if the client disconnects."""
 
         async def run_shielded(request: web.Request) -> web.StreamResponse:
             return await asyncio.shield(self._tasks.begin(handler(request)))
@@ -25,5 +25,5 @@ class Mutations:
         return run_shielded
 
     async def close(self) -> None:
-        """Wait for the acts under way; cancel what takes too long."""
+        """Wait for the running requests, and cancel those that take too long."""
         await self._tasks.stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)

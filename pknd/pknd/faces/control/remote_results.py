@@ -1,4 +1,4 @@
-"""Middleware that lets every route name a search result which only a peer holds, or its author."""
+"""Middleware that lets every route name a search result that only a peer has, or its author."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from pknd.finding.copies.service import Copies
 
 
 def remote_results_middleware(copies: Copies) -> Middleware:
+    """Build the middleware that stores the search result or author in a path before the handler runs."""
+
     @web.middleware
     async def store_named_result(request: web.Request, handler: Handler) -> web.StreamResponse:
         match_info = request.match_info

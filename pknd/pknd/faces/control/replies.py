@@ -1,4 +1,4 @@
-"""Replies: shapes as JSON, streams as one JSON object a line, and every failure in one form."""
+"""Replies of the control API: objects as JSON, streams as JSON lines, and all errors in one format."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pknd.base.version import program_replaced_error
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
 _NDJSON = "application/x-ndjson"
-# How long the work behind streams and acts may take to end when the daemon stops; it has 2 s in all.
+# How long streams and mutations may take to end when the daemon stops; it has 2 s in all.
 SHUTDOWN_SECONDS = 0.7
 _FILE_ERRORS = {
     number: (code, hint)
@@ -38,16 +38,16 @@ _FILE_ERRORS = {
     )
     for number in numbers
 }
-"""What can happen to any file at any moment, also between a check and its use."""
+"""The error code and hint for each errno that any file can cause, also between a check and its use."""
 
 
 def json_reply(shape: object, status: int = 200) -> web.Response:
-    """Send a shape as the whole reply."""
+    """Build a JSON response from a shape of the control API."""
     return web.Response(body=_encode_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
 
 
 class Streams:
-    """Streams in progress; `close` ends them all, so that the daemon can stop at once."""
+    """The streaming responses in progress. `close` ends them all, so that the daemon can stop at once."""
 
     def __init__(self) -> None:
         self._tasks = Tasks(on_error=None)
@@ -60,11 +60,12 @@ class Streams:
         *,
         headers_first: bool = False,
     ) -> web.StreamResponse:
-        """Send `events` as lines until they end or the client disconnects; both end the work.
+        """Send `events` as JSON lines until they end or the client disconnects; both end the work.
 
-        What fails before the first event is raised, so that it becomes an ordinary error reply; later it
-        becomes the last line. `headers_first` answers before there is a first event. The generator runs in
-        one task from beginning to end, so it may hold task groups and timeouts across its yields.
+        An error before the first event is raised, so that it becomes an ordinary error reply. A later error
+        becomes the last line. `headers_first` begins the response before there is a first event. The
+        generator runs in one task from beginning to end, so it may hold task groups and timeouts across its
+        yields.
         """
         task = asyncio.current_task()
         if task is None or self._is_closing:
@@ -117,7 +118,7 @@ class Streams:
 
 
 class _ClientDisconnected(Exception):
-    """Client that closed the connection between two lines."""
+    """Signal that the client closed the connection between two lines of a stream."""
 
 
 async def _write_event(response: web.StreamResponse, event: dict[str, Json]) -> None:

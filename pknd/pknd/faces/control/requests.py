@@ -1,4 +1,4 @@
-"""Reader of requests: bodies and parameters, bounded and strictly decoded."""
+"""Reading of control API requests: bodies and parameters, with size limits and strict decoding."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pkn_protocol.records.limits import TIME_MOST
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import refuse_database
 
-# Everything but a text fits many times over.
+# Every request without a text is far smaller than this.
 MAX_BODY_BYTES = 64 * 1024
 # A text typed or piped in travels in the body; what is longer is published as a file, by its path.
 MAX_TEXT_BODY_BYTES = 16 * 1024 * 1024
@@ -36,7 +36,9 @@ _MAX_DESCRIPTION_BYTES = 4000
 
 
 async def read_arguments(route: Route[Any, Any], request: web.Request, *switches: str) -> list[Any]:
-    """Read the references, the parameters and the body, as far as the route has them.
+    """Read a request into a service's arguments: path references, query parameters and body.
+
+    Parts that the route lacks are left out. `switches` names further flags that the query may have.
 
     Raises:
         DomainError: one of them is too large or has a wrong form.
@@ -146,7 +148,10 @@ def _check_reference(text: str) -> str:
 
 
 def parse_number_ref(description: str, reference: str) -> int:
-    """Read a reference that must be a number, or raise DomainError."""
+    """Parse a reference that must be a number, or raise DomainError.
+
+    `description`, such as "an invitation", names the numbered thing in the error.
+    """
     if not _is_number(reference):
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{reference!r} is not the number of {description}")
     return int(reference)

@@ -1,4 +1,4 @@
-"""HTTP handlers that are made from the declarations of routes."""
+"""The router that builds HTTP handlers from the route declarations of the control API."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _Answer: TypeAlias = Awaitable[Result] | AsyncGenerator[object, None]
 
 
 class Router:
-    """Adds routes to an application."""
+    """Adapter that adds declared routes to an aiohttp application, each with the function that answers it."""
 
     def __init__(self, application: web.Application, mutations: Mutations, streams: Streams) -> None:
         self._application, self._mutations, self._streams = application, mutations, streams
@@ -39,15 +39,17 @@ class Router:
         self, route: Route[Request, Result], service: Callable[[str, Request], _Answer[Result]]
     ) -> None: ...
     def bind(self, route: Route[Any, Any], service: Callable[..., Any]) -> None:
-        """Answer a route by `service`, which gets the reference in the path and the request, if there are
-        any.
+        """Answer a route by calling `service` with the path's reference and the request, if there are any.
 
-        A change is finished even if the client goes away. Reading and streams end with the connection.
+        A change is finished even if the client disconnects. Reads and streams end with the connection.
         """
         self.bind_untyped(route, service, shielded=route.method != "GET" and not isinstance(route, Stream))
 
     def bind_untyped(self, route: Route[Any, Any], service: Callable[..., Any], *, shielded: bool) -> None:
-        """Bind a function of any arguments. `shielded`: it is finished even if the client goes away."""
+        """Answer a route by a function with any signature.
+
+        With `shielded` the function runs to its end even if the client disconnects.
+        """
 
         async def handler(request: web.Request) -> web.StreamResponse:
             switches = filter(None, self._handlers[route.method, route.path])
@@ -75,6 +77,7 @@ class Router:
 async def _dispatch_by_switch(
     handlers: dict[str | None, Handler], request: web.Request
 ) -> web.StreamResponse:
+    """Call the handler whose switch is set in the query, or else the path's default handler."""
     switch = next((name for name in handlers if name and request.query.get(name) == "1"), None)
     return await handlers[switch](request)
 
@@ -82,6 +85,7 @@ async def _dispatch_by_switch(
 async def _stream_lines(
     route: Stream[Any, Any, Any], values: AsyncGenerator[Any, None]
 ) -> AsyncGenerator[dict[str, Json], None]:
+    """Convert the values that a service yields to the JSON objects of a stream."""
     event_by_type = {shape: event for event, shape in route.events.items()}
     async with aclosing(values):
         async for value in values:

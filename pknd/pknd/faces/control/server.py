@@ -1,4 +1,4 @@
-"""Server of the control API: one socket, for the owner of the home alone."""
+"""Server of the control API, on a local socket that only the owner of the data folder may use."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from pknd.faces.services import Services
 from pknd.storage.home import Home
 
 _LISTENERS = web.AppKey("listeners", list[ControlListener])
-"""Holds the present listener, since a running application takes no new values."""
+"""The current listener, in a list, since a running application takes no new values."""
 _ADMITTED_BY = web.RequestKey("admitted", ControlListener)
 _LISTEN_BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
@@ -48,16 +48,18 @@ _SHARING_PATHS = (
 
 
 class SocketUnusable(DomainError):
+    """Error for a control socket that cannot be created at its path."""
+
     def __init__(self, message: str, hint: str) -> None:
         super().__init__("socket-unusable", message, hint)
 
 
 @asynccontextmanager
 async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Path]:
-    """Serve the control API while the block runs; gives the socket's path.
+    """Serve the control API during an `async with` block, and yield the socket's path.
 
     The caller holds the home's lock, so a socket found there belongs to a dead daemon. On leaving, streams
-    are cancelled, acts under way are finished, and the socket is removed.
+    are cancelled, running mutations are finished, and the socket is removed.
 
     Raises:
         SocketUnusable: the socket's folder or path is not ours to use.
@@ -92,11 +94,11 @@ async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Pat
 
 
 async def _restore_deleted_socket(home: Home, runner: web.AppRunner, database_inode: int | None) -> None:
-    """Listen anew when the socket's file is deleted, as by a cleaner of temporary files."""
+    """Listen again whenever the socket's file is deleted, as by a cleaner of temporary files."""
     path = home.socket
     while True:
         await asyncio.sleep(SOCKET_CHECK_SECONDS)
-        # A thread would cost more than the look. A deleted or replaced home is no longer this daemon's.
+        # A thread would cost more than the check. A deleted or replaced home is no longer this daemon's.
         if not os.path.lexists(path) and _database_inode(home) == database_inode:
             for site in runner.sites:
                 await site.stop()

@@ -1,1 +1,1 @@
-"""Notifications of the inbox, by the system or by a browser."""
+"""Notifications about new inbox entries, shown by the operating system or by a browser."""

@@ -1,4 +1,7 @@
-"""The entries of the inbox that one screen has yet to notify of. The store remembers the others by keys."""
+"""The inbox entries that still need a notification on one screen, such as this computer or a phone.
+
+The store keeps a key for each entry whose notification was shown.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +33,11 @@ from pknd.storage.store.records.states import current_version
 from pknd.storage.store.settings import NOTIFIED_ENTRIES
 
 _MAX_NAMED_ENTRIES = 3
-"""Entries that the notification of a burst names."""
+"""The number of entries that a combined notification names."""
 _MAX_FORMER_KEYS = 500
-"""Keys kept of entries that have left the inbox. One may return, as from the trash."""
+"""The number of keys kept for entries that have left the inbox. They may return, as from the trash."""
 _MORNING_HOUR = 7
-"""Reminders wait for it, since a computer that is always on would show them at midnight."""
+"""Reminders wait for this hour, since a computer that is always on would show them at midnight."""
 _DAY_MS = 24 * 3600 * 1000
 
 
@@ -47,6 +50,8 @@ class PendingNotification:
 
 
 class Backlog:
+    """Tracker of the inbox entries and read requests that still need a notification on one screen."""
+
     def __init__(self, env: Environment, people: CurrentView, news: NewsFeed, screen: str) -> None:
         self._env, self._people, self._news = env, people, news
         self._notified_keys = NOTIFIED_ENTRIES.of(screen)
@@ -54,6 +59,7 @@ class Backlog:
         """The keys of unread entries by their numbers, which saves reading each record again."""
 
     async def next_notification(self) -> PendingNotification | None:
+        """Return one notification for everything that is new, or None if nothing is."""
         requests, read_line = await self._news.list_read_requests(), self._news.line_reader()
         return await self._env.store.read(lambda db: self._build_notification(db, requests, read_line))
 
@@ -100,11 +106,15 @@ class Backlog:
         )
 
     def _is_restricted(self, db: sqlite3.Connection, item: str) -> bool:
+        """Tell whether a notification must hide an item's title and words."""
         version = current_version(db, parse_cid(item))
         return version is None or self._may_be_section(version.record.audience or PUBLIC)
 
     def _may_be_section(self, audience: str) -> bool:
-        """Tell whether a record may have a section's words. A private copy of erased words may."""
+        """Tell whether a record for this audience may contain words of a restricted section.
+
+        A private record may, since it can be a copy of erased words.
+        """
         if (circle := self._people.view.circles.get(audience)) is not None:
             return bool(followed_team(circle))
         return audience == PRIVATE or name_in(audience) is not None
@@ -117,7 +127,7 @@ def _request_keys(request: ReadRequest) -> set[bytes]:
 
 
 def _due_date_keys(request: ReadRequest, today: date) -> set[bytes]:
-    """A date has one key from the day before it, and another once it has passed."""
+    """Return the key of a request's due date. It has one from the day before, and another once overdue."""
     if not (request.waits and request.due):
         return set()
     days = (date.fromisoformat(request.due) - today).days
@@ -125,7 +135,10 @@ def _due_date_keys(request: ReadRequest, today: date) -> set[bytes]:
 
 
 def _news_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
-    """An edited comment keeps its key. One person's edits of a page share a key for a day."""
+    """Return the key that identifies an inbox entry among those already notified.
+
+    An edited comment keeps its key. One person's edits of a page share a key for a day.
+    """
     piece = entry.piece
     is_mention = piece.reason is Reason.MENTION
     if piece.remark and (stored := get_by_rowid(db, entry.rowid)):

@@ -1,6 +1,7 @@
-"""When and where a notification shows. The rest of this package loads once the user has agreed.
+"""The service that decides when and where a notification is shown.
 
-This computer is one screen: the system notifies there, or else one browser. Each phone is another screen.
+This computer is one screen: the operating system notifies there, or else one browser. Each phone is another
+screen. The rest of this package is imported only once the user has agreed to notifications.
 """
 
 from __future__ import annotations
@@ -30,16 +31,22 @@ ShowNotification = Callable[["Notification"], Awaitable[bool]]
 QUIET_SECONDS = 3.0
 """A burst has ended when nothing arrives for so long."""
 MIN_GAP_SECONDS = 15.0
-"""Between two notifications. Also the time in which peers connect after a start or a sleep."""
+"""The least time between two notifications. It also lets peers connect after a start or a sleep."""
 POLL_SECONDS = 60.0
-"""Between two looks at the date, and for a missing service. A long timer would stand still during sleep."""
+"""The time between two checks of the date, and for a missing notification service.
+
+A long timer would stand still during sleep.
+"""
 _MAX_BURST_SECONDS, _MAX_CATCH_UP_SECONDS = 30.0, 300.0
 """The longest that steady arrivals, and an unfinished sync, hold a notification back."""
 _WAKEUP_TOPICS = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
 
 
 class Notifications:
-    """`sign_in` returns an address that admits a browser to a view."""
+    """Service that shows notifications on this computer and on paired phones.
+
+    `sign_in` returns an address that admits a browser to a view.
+    """
 
     def __init__(
         self,
@@ -67,10 +74,11 @@ class Notifications:
 
     @property
     def should_ask(self) -> bool:
-        """The user has not answered yet, and knows somebody who could write to them."""
+        """Whether to offer notifications: the user has not chosen yet, and knows someone who may write."""
         return self._config.config.notifications is None and len(self._people.view.neighbours) > 1
 
     async def run(self) -> None:
+        """Show notifications on this computer whenever they are switched on. Never returns."""
         while True:
             while not self._should_notify():
                 await self._wakeup.wait()
@@ -93,7 +101,10 @@ class Notifications:
             self._browsers.remove(show)
 
     async def serve_phone(self, name: str, show: ShowNotification) -> None:
-        """Notify on a phone until it listens anew. A stream that it left in its sleep still takes writes."""
+        """Show notifications on a phone until it opens a new stream.
+
+        A failed write cannot end this, since a stream that the phone left in its sleep still takes writes.
+        """
         self._phones[name] = show
         wakeup = self._env.store.changes.wakeup(*_WAKEUP_TOPICS)
         await self._serve_screen(name, show, wakeup, lambda: self._phones[name] is show)
@@ -129,7 +140,7 @@ class Notifications:
 
         backlog, is_woken = Backlog(self._env, self._people, self._news, screen), False
         while should_notify():
-            # After a change the look waits too, since a large sync would cause one each second.
+            # After a change the check waits too, since a large sync would cause one each second.
             if is_woken or await backlog.next_notification():
                 await asyncio.sleep(0 if is_woken else MIN_GAP_SECONDS)
                 await self._wait_for_quiet()
@@ -147,6 +158,7 @@ class Notifications:
             is_woken = await wakeup.wait(POLL_SECONDS, debounce=1)
 
     async def _wait_for_quiet(self) -> None:
+        """Wait until records stop arriving and the sync has caught up, within a time limit."""
         started_at = self._env.monotonic()
         arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:

@@ -1,4 +1,7 @@
-"""The words of a notification. Bystanders and the system's history see them, so they spare sections."""
+"""The texts of notifications.
+
+Bystanders and the system's history see them, so they leave out the titles and words of restricted sections.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +32,7 @@ class Notification:
 
 
 def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
+    """Build the notification for a line of news. `is_restricted` hides its title and quotation."""
     wording = describe_news(line)
     action = f"{_author_name(line.by or line.comment or line.item)} {wording.action}"
     if is_restricted:
@@ -43,7 +47,10 @@ def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
 def request_notification(
     request: ReadRequest, today: date, *, is_restricted: bool, is_repeated: bool
 ) -> Notification:
-    """With `is_repeated` the user knows the request, and only its date is news."""
+    """Build the notification for a request to read and sign a page.
+
+    With `is_repeated` the user knows the request, and only its due date is news.
+    """
     title, note = (_RESTRICTED_TITLE, "") if is_restricted else (request.title, request.note)
     address = f"/items/{request.item}"
     if request.shut_out and not is_repeated:

@@ -1,4 +1,4 @@
-"""Compiled templates on disk. Compiling them would take a third of the time from a start to a page."""
+"""A disk cache of compiled templates. Compiling would take a third of the time from start to first page."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pknd.base.version import VERSION
 
 
 class CompiledTemplates(FileSystemBytecodeCache):
-    """The files lie with Python's own bytecode, or in the home if the installation is read-only."""
+    """Jinja's bytecode cache, kept in `__pycache__`, or in the home if the installation is read-only."""
 
     def __init__(self, home: Path) -> None:
         pycache = Path(__file__).with_name("__pycache__")

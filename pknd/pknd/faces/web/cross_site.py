@@ -1,7 +1,7 @@
-"""Clicks that come from another site, such as a link in a chat or the bookmarklet.
+"""Handling of clicks that come from another site, such as a link in a chat or the bookmarklet.
 
-Browsers send no cookie with them. They get a view that is the same for everybody and has no data. That view
-goes on by a request of its own, which passes the guard like any other.
+Browsers send no cookie with them. They get an interstitial view that is the same for everybody and has no
+data. That view goes on by a request of its own, which passes the guard like any other.
 """
 
 from __future__ import annotations
@@ -14,9 +14,13 @@ from pknd.faces.web.face import FACE, browser_port, cookie_name, redirect_to
 from pknd.faces.web.gate import HOST
 
 _LINKABLE_PATH = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
-"""Views that publish nothing and ask no site when they are opened. A title could be guessed; an id cannot."""
+"""The paths that other sites may link to.
+
+Opening these views publishes nothing and contacts no site. An item must be named by its id, since a title
+could be guessed.
+"""
 _OPEN_PREFIX = "/open"
-"""To the same address with a fragment a browser would only scroll."""
+"""The prefix that makes the second request's address differ. With a fragment a browser would only scroll."""
 _COOKIE_NAME = re.compile(r"pkn-([1-9][0-9]{3,4})")
 
 
@@ -25,7 +29,7 @@ def routes() -> list[web.RouteDef]:
 
 
 def is_link_navigation(request: web.Request) -> bool:
-    """Tell whether a request opens an entrance in a tab. Frames, pictures, scripts and forms do not."""
+    """Tell whether a request opens a linkable path in a tab. Frames, pictures, scripts and forms do not."""
     return (
         request.method == "GET"
         and request.headers.get("Sec-Fetch-Mode") == "navigate"
@@ -36,16 +40,20 @@ def is_link_navigation(request: web.Request) -> bool:
 
 
 def render_interstitial(request: web.Request) -> web.Response:
-    """Go on at once after a click of the user. After a script's navigation the user has to click here."""
+    """Render the view that leads from another site's link to its target.
+
+    It goes on at once after a click of the user. After a script's navigation the user has to click in it.
+    """
     is_click = request.headers.get("Sec-Fetch-User") == "?1"
     next_address = _OPEN_PREFIX + request.rel_url.raw_path_qs
     return request.app[FACE].render(request, "arriving.html", onward=next_address, at_once=is_click)
 
 
 def answer_unknown_browser(request: web.Request) -> web.Response:
-    """Answer a browser without our cookie. Copied links have the usual port, which only one user has.
+    """Answer a browser without our cookie, and offer the same item at its own daemon if it has one.
 
-    Cookies are shared by all ports, so their names tell the port of this browser's own daemon.
+    Copied links have the default port, which only one user of a machine has. Cookies are shared by all ports,
+    so their names tell the port of this browser's own daemon.
     """
     face, path = request.app[FACE], request.path.removeprefix(_OPEN_PREFIX)
     other_daemons = []

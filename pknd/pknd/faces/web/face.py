@@ -1,4 +1,4 @@
-"""Shared parts of all views: the services, the templates, the known people, and the check of forms."""
+"""Shared parts of all views: the services, the templates, the known people, and the checking of forms."""
 
 from __future__ import annotations
 
@@ -58,15 +58,17 @@ from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
+"""The browser's session cookie. Only an admitted request has this key."""
 UNREAD_COUNT = web.RequestKey("unread", int)
 RENDERED_TEMPLATE = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
-"""The template of the answer and its values, for the sidebar."""
+"""The name and the context of the template that answered the request, for the sidebar."""
 TREE_STAMP = web.RequestKey("stamp", int)
-"""The state of the trees before the view was read. Scripts ask whether it has changed."""
+"""The change stamp of the folder trees before the view was read. Scripts ask whether it has changed."""
 REVISION = web.RequestKey("revision", str)
-"""`Face.revision` before the view was read."""
+"""The value of `Face.revision` before the view was read."""
 WARNINGS = web.RequestKey("warnings", Sequence[str])
 VIEW_TOPICS = (Topic.COMMITS, Topic.WRITING)
+"""The topics of change that can make an open view out of date."""
 ON_PHONE = web.AppKey("on_phone", bool)
 IN_PLACE_HEADER = "Pkn-View"
 """The header with which static/workplace/navigation.js fetches the view that a link leads to."""
@@ -82,24 +84,27 @@ def browser_port(request: web.Request) -> int:
 
 
 def cookie_name(port: int) -> str:
-    """Name the cookie by its port. Ports share cookies, and two people may run pkn on one machine."""
+    """Return the session cookie's name for a port.
+
+    All ports share their cookies, and two people may run pkn on one machine.
+    """
     return f"pkn-{port}"
 
 
 def digest(view_data: object) -> str:
-    """Digest the data of a view or of a part of it, so that the script can tell a change."""
+    """Hash the data of a view or of a part of it, so that the browser's script can detect a change."""
     return blake2b(ascii(view_data).encode(), digest_size=8).hexdigest()
 
 
 class KnownPeople:
-    """The people whom this machine knows, for the names in the margin."""
+    """The people whom this machine knows, with methods that name and describe them for views."""
 
     def __init__(
         self, people: Iterable[Person], teams_of_two: Collection[str], circle: str | None = None
     ) -> None:
-        """`circle` has the text that is shown. All who wrote there were members at the time.
+        """Index the people. `teams_of_two` has the names of the teams that connect two people.
 
-        `teams_of_two` names the teams of two.
+        `circle` is the circle of the text that is shown. All who wrote there were members at the time.
         """
         self.people = tuple(people)
         self.connections = [
@@ -121,20 +126,22 @@ class KnownPeople:
         return person.petname or person.name or person.id[-10:]
 
     def voucher_name(self, author: str, voucher: str | None = None) -> str | None:
-        """The name of who vouches for a person."""
+        """Return the name of the person who vouches for `author`, or None if no such person is known."""
         person = self._people_by_id.get(author)
         voucher_id = voucher or next(iter(person.vouched_by if person is not None else ()), None)
         vouching_person = None if voucher_id is None else self._people_by_id.get(voucher_id)
         return None if vouching_person is None else self.display_name(vouching_person)
 
     def person_speaker(self, person: Person, voucher_name: str | None) -> Speaker:
+        """Describe a known person as a `Speaker`. `voucher_name` names the person who vouches for them."""
         return self._hide_pair_team(speaker_from_person(person, voucher_name))
 
     def _hide_pair_team(self, person: Speaker) -> Speaker:
+        """Replace the note "in TEAM" by "connected", if that team is a team of two."""
         return replace(person, note="connected") if person.note in self._pair_notes else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
-        """The author of an item, or the person whose words it carries."""
+        """Describe the author of an item, or the person whose words it passes on."""
         return credit_speaker(item.speaker, self._author_speaker(item))
 
     def _author_speaker(self, item: ItemSummary) -> Speaker:
@@ -162,7 +169,7 @@ class KnownPeople:
         )
 
     def first_writer(self, item: ItemSummary) -> Speaker:
-        """The first writer of an item."""
+        """Describe the person who wrote an item's first version."""
         if (first_author := item.begun_by) is None:
             return self.speaker(item)
         writer = self.speaker_by_id(
@@ -178,7 +185,10 @@ class KnownPeople:
         return credit_speaker(item.speaker, as_former_member(writer, item.audience) if has_left else writer)
 
     def speaker_by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
-        """A person who is named in a remark."""
+        """Describe the person with the id `author`, as in a remark.
+
+        `name` is used for an unknown person. `claimed` says that the name is only their own claim.
+        """
         if own:
             return Speaker(author, "You", 0)
         person = self._people_by_id.get(author)
@@ -192,19 +202,20 @@ class KnownPeople:
         )
 
     def member_name(self, member: CircleMember) -> str:
-        """The name of a person in a circle; a claimed one stands in quotes."""
+        """Return a circle member's name, or "you". A name that is only claimed stands in quotes."""
         if self.me is not None and member.id == self.me.id:
             return "you"
         return f"“{member.name}”" if member.claimed else member.name
 
     def other_member_names(self, circle: Circle) -> str:
-        """Name the people who are in a circle with the user."""
+        """Name the people who are in a circle with the user, in one short phrase."""
         people = circle.members if circle.owner_left else (circle.owner, *circle.members)
         return summarise_names(
             [self.member_name(member) for member in people if self.me is None or member.id != self.me.id]
         )
 
     def comment_speaker(self, comment: Comment) -> Speaker:
+        """Describe the author of a comment, or the person whose words it passes on."""
         commenter = self.speaker_by_id(
             comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
         )
@@ -220,13 +231,18 @@ def _is_stranger(person: Person) -> bool:
 
 
 class _TemplateEnvironment(Environment):
+    """Jinja environment that keeps its globals in a plain dictionary, for speed."""
+
     def make_globals(self, d: MutableMapping[str, Any] | None) -> MutableMapping[str, Any]:
         # Each import and include walks Jinja's own ChainMap, which took a fifth of a page's view.
         return {**self.globals, **(d or {})}
 
 
 class Face:
-    """The web interface for its handlers. `port` is set once it listens; `commits` counts the store's."""
+    """The context that all handlers of the web interface share: services, templates and helpers.
+
+    `port` is set once the server listens. `changes` reports the store's commits.
+    """
 
     def __init__(
         self,
@@ -255,7 +271,7 @@ class Face:
         self.task_mark = random_bytes(8).hex()
         self.pending_files = PendingFiles(random_bytes)
         self.opened_invitations: FIFOCache[str, str] = FIFOCache(_MAX_OPENED_INVITATIONS)
-        """The texts of invitation files that were opened."""
+        """The texts of invitation files that were opened, by the key in the join form's address."""
         self._flash_by_cookie: dict[str, dict[str, Any]] = {}
         self._cached_people: tuple[int, KnownPeople] | None = None
         self._templates = _TemplateEnvironment(
@@ -309,7 +325,7 @@ class Face:
         }
 
     def preload(self) -> None:
-        """Load the static files and the templates of the first views; blocking."""
+        """Load the static files and the templates of the first views. This blocks."""
         static_files.version()
         renderer_fingerprint()
         shared_templates = (
@@ -325,11 +341,11 @@ class Face:
             self._templates.get_template(f"{name}.html")
 
     def revision(self) -> str:
-        """Name this run and count its changes. A view asks for nothing while this stays the same."""
+        """Return an id of this run with its count of changes. An open view refreshes only if it differs."""
         return f"{self._run_id}-{self.changes.count(*VIEW_TOPICS)}"
 
     def left_teams(self) -> list[str]:
-        """Name the teams and sections that the user is out of, as their pages do."""
+        """List the teams and sections that the user is no longer in, by the names that their pages show."""
         view = self.social.people.view
         return [audience_label(view, team) for team in view.left_circles]
 
@@ -344,7 +360,10 @@ class Face:
         return bool(view.circles.keys() - view.teams_of_two.keys()) and not view.trusted
 
     def only_team(self) -> str | None:
-        """Name the team of a user with one team and no friends. Its home is the user's home too."""
+        """Return the team's name if the user has one team and no friends, else None.
+
+        That team's start page is then the user's start page too.
+        """
         teams = self.team_names()
         return teams[0] if len(teams) == 1 and self.has_only_teams() else None
 
@@ -368,11 +387,11 @@ class Face:
         )
 
     async def known_people_with_counts(self) -> KnownPeople:
-        """The people known here, with the number of their items."""
+        """Load the known people, with the number of each person's items."""
         return KnownPeople((await self.social.people.people()).people, self.teams_of_two())
 
     async def known_people(self, *, max_age_ms: int = 0) -> KnownPeople:
-        """The same without these numbers, as they are now or were a moment ago."""
+        """Load the known people without counting their items. A result up to `max_age_ms` old is reused."""
         if self._cached_people is None or self.now() - self._cached_people[0] > max_age_ms:
             people = (await self.social.people.people(with_counts=False)).people
             self._cached_people = self.now(), KnownPeople(people, self.teams_of_two())
@@ -420,17 +439,18 @@ class Face:
     def render(
         self, request: web.Request, template: str, *, status: int = 200, **context: Any
     ) -> web.Response:
-        """Render a template as the answer."""
+        """Render a template as an HTML response, with a form token and any waiting warnings."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
             context["saved"] = self._flash_by_cookie.pop(request.get(COOKIE, ""), None)
         if "Sec-Fetch-Mode" in request.headers:
-            # The ending tells this view's forms from all others (sent_forms.py).
+            # The random suffix distinguishes this view's forms from all others (sent_forms.py).
             context["token"] = f"{self.gate.form_token(request.get(COOKIE, ''))}.{self.random_bytes(6).hex()}"
         request[RENDERED_TEMPLATE] = template, context
         text = self.render_text(request, template, **context)
         return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
 
     def render_text(self, request: web.Request, template: str, **context: Any) -> str:
+        """Render a template to a string, with the values that all templates get."""
         return self._templates.get_template(template).render(
             here=context.pop("here", request.path),
             stamp=request.get(TREE_STAMP, 0),
@@ -446,17 +466,17 @@ class Face:
     def redirect_with_warnings(
         self, request: web.Request, address: str, warnings: Sequence[str]
     ) -> web.Response:
-        """Go to an address. Its view shows the warnings once."""
+        """Redirect to an address, whose view then shows the warnings once."""
         self._flash_by_cookie[request[COOKIE]] = {"warnings": warnings}
         request[WARNINGS] = warnings
         return redirect_to(address)
 
     def render_not_admitted(self, request: web.Request) -> web.Response:
-        """For a browser that was not let in."""
+        """Render the 403 view for a browser that was not admitted."""
         return self.render(request, "enter.html", status=403)
 
     def render_error(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
-        """Say what was wrong, and where to go on."""
+        """Render the error view, with a link to the next step if the hint has one."""
         link = link_for_hint(hint)
         if link is not None and ON_PHONE in request.app and not is_open_to_phones(link.address):
             link = None
@@ -492,19 +512,19 @@ FACE = web.AppKey("face", Face)
 
 
 def form_field(fields: Mapping[str, Any], name: str) -> str:
-    """A text of a form, empty where there is none; browsers send line breaks as CR LF."""
+    """Return a form's text field, or "" if it is missing. The browser's CR LF becomes LF."""
     value = fields.get(name, "")
     return value.replace("\r\n", "\n") if isinstance(value, str) else ""
 
 
 def query_number(query: Mapping[str, str], name: str) -> int:
-    """Read a count from an address; 0 for anything else."""
+    """Read a count from a query parameter. Return 0 if it is missing or no number."""
     digits = query.get(name, "")[:_MAX_DIGITS]
     return int(digits) if digits.isdecimal() else 0
 
 
 def local_address(address: str) -> str | None:
-    """Accept an address from a form only if it stays within the web interface."""
+    """Return an address from a form if it stays within the web interface, else None."""
     return address if re.fullmatch(r"/(?![/\\])[!-~]*", address) else None
 
 

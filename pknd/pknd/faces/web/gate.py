@@ -12,15 +12,15 @@ from cachetools import FIFOCache
 HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
-"""A browser that is slow to start still gets in."""
+"""The lifetime of an invitation. It is long enough for a browser that is slow to start."""
 _MAX_INVITATIONS = 16
 _TOKEN_BYTES = 16
 
 
 class Gate:
-    """Invitations, cookies and form tokens of one web interface.
+    """Issuer and checker of the web interface's invitations, cookies and form tokens.
 
-    An invitation opens once. The cookie that it gives is derived from `secret`, so that it stays good after a
+    An invitation admits one browser, once. Its cookie is signed with `secret`, so it stays valid after a
     restart, and ends when the secret is changed.
     """
 
@@ -33,13 +33,13 @@ class Gate:
         self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_INVITATIONS)
 
     def invite(self, target: str = "/") -> str:
-        """Make an invitation: the last part of an address that opens once, and leads to `target`."""
+        """Create an invitation that leads to `target`, and return its single-use token for an address."""
         token = _encode_base64(self._random_bytes(_TOKEN_BYTES))
         self._invitations[token] = self._monotonic() + INVITATION_SECONDS, target
         return token
 
     def redeem_invitation(self, token: str) -> tuple[str, str] | None:
-        """Take an invitation; the cookie and the target, None where it is not good (any more)."""
+        """Use up an invitation, and return a new cookie and the target. Return None if invalid or expired."""
         expires_at, target = self._invitations.pop(token, (None, ""))
         if expires_at is None or expires_at < self._monotonic():
             return None
@@ -52,7 +52,7 @@ class Gate:
         return hmac.compare_digest(signature.encode(), self._sign(session_id, "cookie").encode())
 
     def form_token(self, cookie: str) -> str:
-        """The token that each form carries: another site cannot read it, and so cannot send the form."""
+        """Return the CSRF token for a cookie's forms. Another site cannot read it, so it cannot send them."""
         return self._sign(cookie, "form")
 
     def _sign(self, value: str, purpose: str) -> str:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class WebInterface:
-    """The web interface. It starts on request, and keeps its port."""
+    """The web interface's server. It starts on demand, and uses the same port after a restart."""
 
     def __init__(self, env: Environment, config: ConfigFile, services: Callable[[], Services]) -> None:
         self._env = env
@@ -51,13 +51,16 @@ class WebInterface:
         return f"http://{HOST}:{face.port}/enter/{face.gate.invite(target)}"
 
     async def open_join_form(self, invitation: str) -> str:
-        """Return such an address for the form that joins. Addresses are logged, so it lacks the secret."""
+        """Return an address that admits one browser, and opens the join form with an invitation.
+
+        Addresses are logged, so this one has a key in place of the invitation's secret.
+        """
         key = self._env.random_bytes(8).hex()
         (await self.start()).opened_invitations[key] = invitation[:MAX_READ]
         return await self.open(f"/join?offer={key}")
 
     async def was_opened(self) -> bool:
-        """Tell whether browsers may have a bookmark that lets them in."""
+        """Tell whether the web interface was opened before, so that browsers may still be admitted."""
         return await self._env.store.read(WEB_SECRET.get) is not None
 
     async def base_address(self) -> str:
@@ -103,7 +106,7 @@ class WebInterface:
         return face
 
     def _candidate_ports(self, last_port: int | None) -> tuple[int, ...]:
-        """List the ports to try. `last_port` is the one in the user's bookmarks, and 0 is any free one."""
+        """List the ports to try. `last_port` is the one in the user's bookmarks, and 0 is any free port."""
         configured_port = self._config.config.web_port
         if configured_port is None:
             return last_port or PAGE_PORT, 0
@@ -124,7 +127,7 @@ class WebInterface:
                 await asyncio.to_thread(face.pending_files.close)
 
     async def stop_and_sign_out(self) -> None:
-        """Stop the server, and forget every browser."""
+        """Stop the server, and end the admission of every browser. It starts again if it serves feeds."""
         await self.phones.unpair_all()
         await self.stop()
         await self._env.store.write(WEB_SECRET.remove)

@@ -1,4 +1,4 @@
-"""Start of a server on the first free one of some ports."""
+"""Starting of an HTTP server on the first free port of a list."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ _MAX_ADDRESS_BYTES = 256 * 1024
 async def listen(
     app: web.Application, host: str, ports: Sequence[int], tls: SSLContext | None = None
 ) -> tuple[web.AppRunner, int]:
-    """Serve an application, and return its port too. Port 0 is any free one.
+    """Serve an application on the first free port, and return its runner and that port.
+
+    Port 0 means any free port.
 
     Raises:
         DomainError: none of the ports can be had.

@@ -1,4 +1,4 @@
-"""A browser's form acts once, however often it is sent, and ends in a redirect.
+"""Middleware that lets a browser's form act once, however often it is sent, and end in a redirect.
 
 Each view has a token of its own, so equal fields mean the same form. Programs get the handler's plain answer.
 """
@@ -33,15 +33,15 @@ _TICKET_PARAMETER = "outcome"
 _MAX_FORMS = 64
 _OUTCOME_TTL_MS = 3600_000
 _VIEW_TTL_SECONDS = 60
-"""A view may have recovery words or erased ones, so it does not stay in memory."""
+"""A view may contain recovery words or erased words, so it stays in memory only briefly."""
 _SHOWN_ONCE_WARNING = "the answer to a form is shown only once, and nothing was sent again"
 _UPLOAD_PATHS = ("/import", "/signatures", "/restore/file")
-"""These forms are read as they arrive, so their token and the name of their first file stand for them."""
+"""These forms are streamed, so only their token and the name of their first file identify them."""
 
 
 @dataclass
 class _FormOutcome:
-    """The address that a form has led to, or its view and the address that it came from."""
+    """A sent form's result: the address that it led to, or its view and the address that it came from."""
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     address: str = ""
@@ -53,7 +53,7 @@ class _FormOutcome:
 
 
 async def _identify_form(request: web.Request) -> tuple[str, object]:
-    """Return a form's token, and the values that tell it from the other forms of its view."""
+    """Return a form's token, and the values that distinguish it from the other forms of its view."""
     if request.path in _UPLOAD_PATHS:
         start = await read_form_start(request)
         return start.token, (
@@ -66,6 +66,8 @@ async def _identify_form(request: web.Request) -> tuple[str, object]:
 
 
 class FormDeduplicator:
+    """Cache of sent forms' outcomes, which answers a repeated form without running its handler again."""
+
     def __init__(self, face: Face, mutations: Mutations) -> None:
         self._face, self._mutations = face, mutations
         self._outcomes = TTLCache[str, _FormOutcome, int](_MAX_FORMS, _OUTCOME_TTL_MS, face.now)
@@ -78,7 +80,7 @@ class FormDeduplicator:
         is_form = request.method == "POST" and request.headers.get("Sec-Fetch-Mode") == "navigate"
         if not is_form or COOKIE not in request:
             return await handler(request)
-        # A second click ends the first request.
+        # A second click makes the browser abort the first request.
         return await self._mutations.shield(partial(self._handle_once, handler=handler))(request)
 
     async def _handle_once(self, request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -110,6 +112,7 @@ class FormDeduplicator:
         return self._face.redirect_with_warnings(request, outcome.address, outcome.warnings)
 
     def _redirect_to_view(self, request: web.Request, outcome: _FormOutcome) -> web.Response:
+        """Redirect to an address whose ticket lets the browser fetch the form's view once."""
         ticket = self._face.random_bytes(8).hex()
         self._tickets[request[COOKIE], ticket] = outcome_copy = replace(outcome)
         outcome_copy.expire_view_later()

@@ -1,4 +1,4 @@
-"""The server of the web interface. It serves only this machine's browser that `pkn web` opened."""
+"""The server of the web interface. It serves only browsers on this machine that `pkn web` has admitted."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ from pknd.faces.web.settings import devices, machine, own_data, restoring, revie
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
-"""The longest that browsers keep one."""
+"""The longest time for which browsers keep a cookie."""
 _MAX_FORM_BYTES = MAX_COPIED_BYTES
 _COOKIELESS_PATHS = ("/static/", "/enter/", "/feeds/")
-"""Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
+"""Paths that need no cookie. They show no personal data, or contain a secret themselves."""
 _PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
-"""A reverse proxy belongs before the port for phones. Here it gets feeds alone."""
+"""Headers that reveal a reverse proxy. It belongs before the port for phones, and gets only feeds here."""
 
 _CONTENT_POLICY = "; ".join(
     (
@@ -86,7 +86,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def build_application(face: Face, mutations: Mutations) -> web.Application:
-    """Make the application with all views. `mutations` completes each change, even if the browser leaves."""
+    """Build the application with all views. `mutations` completes each change, even if the browser leaves."""
     app = build_guarded_app(face, mutations, _guard_request, all_routes())
     app.cleanup_ctx.append(uploads_lifespan)
     return app
@@ -150,7 +150,7 @@ def all_routes() -> list[web.RouteDef]:
 def build_guarded_app(
     face: Face, mutations: Mutations, guard: Middleware, routes: list[web.RouteDef]
 ) -> web.Application:
-    """Put routes and the static files behind a guard."""
+    """Build an application that serves the routes and the static files behind the `guard` middleware."""
     middlewares = [
         guard,
         sidebar.insert_sidebar,
@@ -165,7 +165,7 @@ def build_guarded_app(
     app.on_response_prepare.append(_add_security_headers)
     app.router.add_get("/static/{name:.+}", static_files.send_file)
     for route in routes:
-        # What changes something is finished, even if the browser goes away.
+        # A request that changes something is finished, even if the browser goes away.
         handler = route.handler if route.method == "GET" else mutations.shield(route.handler)
         app.router.add_route(route.method, route.path, handler)
     return app
@@ -177,7 +177,7 @@ async def _add_security_headers(request: web.Request, response: web.StreamRespon
 
 
 async def _admit_browser(request: web.Request) -> web.StreamResponse:
-    """Let a browser in that brings an invitation."""
+    """Admit a browser that brings an invitation: set its cookie, and send it to the invitation's target."""
     face, port = request.app[FACE], browser_port(request)
     admission = face.gate.redeem_invitation(request.match_info["token"])
     if admission is None:
@@ -201,8 +201,8 @@ async def _admit_browser(request: web.Request) -> web.StreamResponse:
 async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests that do not come from the web interface itself.
 
-    The host's name is checked, since a site of the web can point its own name to this machine. Other programs
-    on this machine share the cookie's host: their requests are told by `Origin` and `Sec-Fetch-Site`.
+    The host's name is checked, since a web site can point its own name to this machine. Other programs on
+    this machine share the cookie's host, so `Origin` and `Sec-Fetch-Site` identify their requests.
     """
     face = request.app[FACE]
     port = browser_port(request)
@@ -231,6 +231,7 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 def refuse_request(request: web.Request, reason: str) -> web.Response:
+    """Log why the guard refuses a request, and return the 403 response."""
     # The route instead of the path, which may hold a code that is still good.
     route = request.match_info.route.resource
     log.event("web.refused", LogLevel.WARNING, reason=reason, path="" if route is None else route.canonical)

@@ -27,7 +27,7 @@ def _load_files() -> dict[str, bytes]:
 
 @cache
 def version() -> str:
-    """Digest all files. The first call blocks."""
+    """Return a hash of all static files, for their addresses. The first call blocks."""
     return "v-" + blake2b(b"\0".join(_load_files().values()), digest_size=6).hexdigest()
 
 
@@ -37,7 +37,7 @@ def address(name: str) -> str:
 
 
 async def send_file(request: web.Request) -> web.StreamResponse:
-    """Send a file. A tab from before an upgrade names another version, and must not keep the answer."""
+    """Send a static file. A tab from before an upgrade names another version, and must not cache it."""
     name = request.match_info["name"]
     folder, _, inner_name = name.partition("/")
     if (body := _load_files().get(inner_name if folder.startswith("v-") else name)) is None:

@@ -1,4 +1,4 @@
-"""Next steps for the web interface. Each is a link to the view that does it."""
+"""Links for the next steps that errors and alerts suggest. Each leads to the view that does the step."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 
 
 class StepLink(NamedTuple):
-    """Words for a link, and the address that it leads to."""
+    """A link to a next step: its text and its address."""
 
     label: str
     address: str
@@ -65,7 +65,10 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.CONNECT: StepLink("Find somebody by their address", "/people#invite"),
     Step.CHANGE_SETTING: StepLink("See the settings", "/machine#{setting}"),
 }
-"""Steps that the web interface offers. Others belong to a terminal, or to the form that was sent."""
+"""The link for each step that the web interface offers.
+
+Other steps belong to a terminal, or to the form that was sent.
+"""
 
 
 def link_for_hint(hint: str) -> StepLink | None:

@@ -12,11 +12,11 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, VIEW_TOPICS
 
 _MIN_GAP_SECONDS = 1.0
-"""An import commits many times a second, and a reader needs none of these states."""
+"""The least time between events. An import commits many times a second, and no reader needs each state."""
 
 
 async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable[str]]) -> web.StreamResponse:
-    """Send the digest of what a view shows: at once, and then whenever it changes."""
+    """Stream the digest of a view's data as server-sent events: at once, and then whenever it changes."""
     wakeup = request.app[FACE].changes.wakeup(*VIEW_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
     digest, sent_digest = await read_digest(), None

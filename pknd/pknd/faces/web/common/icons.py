@@ -1,4 +1,4 @@
-"""Icons, avatars, tiles and highlights. A view has many, and macros would be slow."""
+"""HTML for icons, avatars, team tiles and highlights. A view has many, and Jinja macros would be slow."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _ICON_BY_KIND = {"question": "question", "file": "file", "bookmark": "bookmark"}
 
 @lru_cache(maxsize=256)
 def icon(name: str, label: str = "", classes: str = "") -> Markup:
-    """Show a symbol of templates/icons.html. Screen readers pass over one without a label."""
+    """Return the HTML for a symbol of templates/icons.html. Screen readers skip one without a label."""
     aria_attributes = (
         Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
     )
@@ -30,18 +30,20 @@ def kind_icon(kind: str) -> Markup:
 
 
 def hue(key: str) -> str:
-    """Choose a colour by a key, so that it is the same on every machine."""
+    """Choose a colour's CSS class by a key, so that it is the same on every machine."""
     return f"hue-{crc32(key.encode(errors='replace')) % _HUE_COUNT + 1}"
 
 
 @lru_cache(maxsize=256)
 def avatar(person: str, name: str, large: bool = False) -> Markup:
+    """Return the HTML of a person's coloured badge with their initials."""
     letters = "".join(_first_letter(word) for word in name.split())[: 2 if large else 1].upper()
     return _letter_badge(f"avatar {'large ' * large}{hue(person)}", letters)
 
 
 @lru_cache(maxsize=64)
 def tile(team: str) -> Markup:
+    """Return the HTML of a team's coloured badge with its first letter."""
     name = team.rpartition("/")[2]
     return _letter_badge(f"tile team {hue(name)}", _first_letter(name))
 

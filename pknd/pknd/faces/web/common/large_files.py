@@ -1,4 +1,4 @@
-"""A form with files of any size, which are read as they arrive."""
+"""Streaming of multipart forms with files of any size."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _MAX_TOKEN_BYTES = 1024
 
 @value_class
 class FormStart:
-    """A form's token, the unread part behind it, and the reader of the further parts."""
+    """The beginning of a multipart form: its token, the unread next part, and the reader of the rest."""
 
     token: str
     first_part: BodyPartReader | MultipartReader | None
@@ -53,7 +53,7 @@ async def read_form_start(request: web.Request) -> FormStart:
 
 
 async def read_uploaded_file(request: web.Request) -> AsyncIterator[bytes]:
-    """Check the form's first field, its token, and return the chunks of the second. Raises DomainError."""
+    """Check a form's token, and return the chunks of the file that follows it. Raises DomainError."""
     start = await read_form_start(request)
     request.app[FACE].check_token(request, start.token)
     if isinstance(start.first_part, BodyPartReader) and start.first_part.filename:

@@ -1,4 +1,4 @@
-"""Mentions as links to people."""
+"""Conversion of @-mentions in HTML to links to people."""
 
 from __future__ import annotations
 

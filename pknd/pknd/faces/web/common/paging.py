@@ -1,4 +1,4 @@
-"""The place of one page in a long list of versions, comments or links."""
+"""Pagination of long lists of versions, comments or links."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Paging:
+    """One page of a list that has `total` entries. Pages and entries are numbered from 1."""
+
     page: int
     total: int
 
@@ -27,7 +29,7 @@ class Paging:
 
 
 def requested_page(request: web.Request) -> int:
-    """Read the parameter `page`. Anything but a number means the first."""
+    """Read the query parameter `page`. Anything but a number means the first page."""
     text = request.query.get("page", "")
     is_number = text.isascii() and text.isdecimal() and len(text) < len(str(MAX_PAGES))
     return max(int(text), 1) if is_number else 1

@@ -18,13 +18,13 @@ from pkn_protocol.values import value_class
 from pknd.library.publishing.uploads import safe_file_name
 
 _MAX_BYTES = 4 * MAX_COPIED_BYTES
-"""Four full forms. Beyond that the oldest files go, and their form asks for them again."""
+"""Room for four full forms. Beyond that the oldest files are deleted, and their form asks for them again."""
 _MAX_FILES = 2000
 
 
 @value_class
 class PendingFile:
-    """A waiting file; the text calls it `name`."""
+    """An uploaded file that is not published yet. The editor's text refers to it by `name`."""
 
     key: str
     name: str
@@ -33,7 +33,7 @@ class PendingFile:
 
 
 class PendingFiles:
-    """The waiting files, in a temporary folder. All methods but `get` block."""
+    """The uploaded files that are not published yet, in a temporary folder. All methods but `get` block."""
 
     def __init__(self, random_bytes: Callable[[int], bytes]) -> None:
         self._random_bytes = random_bytes
@@ -45,7 +45,7 @@ class PendingFiles:
         return self._files.get(key)
 
     def add(self, given_name: str, content: IO[bytes], used_names: Collection[str]) -> PendingFile:
-        """Keep a file, under a name that is not `used_names`."""
+        """Store an uploaded file, under a name that is not in `used_names`."""
         key, name = (
             self._random_bytes(8).hex(),
             _unique_name(PureWindowsPath(given_name).name or "file", used_names),

@@ -29,18 +29,18 @@ from pknd.library.reading.collections import FolderListing
 from pknd.storage.store.records.trees import Child, Folder, ListsInUse
 
 _PLACEHOLDER = b"<!--sidebar-->"
-"""Its place in base.html."""
+"""The comment in base.html that the sidebar replaces."""
 _MAX_OPEN_FOLDERS, MAX_BROWSERS = 8, 32
 _VIEWED_PAGE_KEYS = {"item.html": "item", "collection/folder.html": "front"}
-"""The views that count as a look at a page, each with its name for that page."""
+"""The templates that count as viewing a page, each with the context key that holds the page."""
 _MAX_CACHED_ROWS = 1024
-"""Rows that stay rendered. Most views repeat those of the view before."""
+"""The number of rendered rows that are cached. Most views repeat the rows of the view before."""
 _FolderKey = tuple[TreeRoot, str]
 
 
 @dataclass(slots=True)
 class _OpenFolders:
-    """The open folders of one browser: those that the user unfolded, and the way to the last view."""
+    """The open folders of one browser: those that the user expanded, and the path to the last view."""
 
     expanded: list[_FolderKey] = field(default_factory=list)
     branch: list[_FolderKey] | None = None
@@ -50,7 +50,10 @@ OPEN_FOLDERS = web.AppKey("open folders", LRUCache[str, _OpenFolders])
 
 
 class Row(NamedTuple):
-    """A page or a folder. `key` names it in a move, and `folder` takes what is dropped on it."""
+    """A sidebar row for a page or a folder.
+
+    `key` identifies it in a move. `folder` is the folder that receives what is dropped on the row.
+    """
 
     key: str
     label: str
@@ -74,7 +77,7 @@ def _render_row(macro: Callable[[TreeRoot, Row], str], root: TreeRoot, row: Row)
 
 
 class SidebarTrees:
-    """The open levels of all trees, for the template."""
+    """The open folders of all trees in the sidebar, with their rows, for the template."""
 
     def __init__(
         self,
@@ -92,7 +95,7 @@ class SidebarTrees:
         entry_macro: Callable[..., str],
         contents_macro: Callable[..., str],
     ) -> Markup:
-        """Join a level's rows from two macros. A loop in the template took half of the sidebar's time."""
+        """Render a level's rows with two macros. A loop in the template took half of the sidebar's time."""
         rows = (
             entry_macro(root, row, contents_macro(self, root, row.folder))
             if row.kind == "folder" and self.level_of(root, row.folder)
@@ -108,7 +111,7 @@ class SidebarTrees:
         return level.has_more or len(level.children) > SIDEBAR_ROWS
 
     def rows_of(self, root: TreeRoot, level: FolderListing) -> Iterator[Row]:
-        """Yield a level's first rows. The way to the current view is among them, however late it comes."""
+        """Yield a level's first rows, and always the row that leads to the current view."""
         current = self._current_row(root, level.path)
         for child in level.children[:SIDEBAR_ROWS]:
             row = _build_row(root, level.path, child)
@@ -121,6 +124,7 @@ class SidebarTrees:
             yield current
 
     def _current_row(self, root: TreeRoot, path: str) -> Row | None:
+        """Return the row in the folder `path` that is or leads to the current view, if there is one."""
         tree, item = self._tree, self._item
         paths = [level.path for level in tree.levels] if tree is not None and tree.root == root else []
         if tree is None or path not in paths:
@@ -151,7 +155,7 @@ def routes() -> list[web.RouteDef]:
 
 @web.middleware
 async def insert_sidebar(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Fill in the sidebar after the handler, so that only whole views pay for it."""
+    """Insert the sidebar after the handler has run, so that only complete views pay for it."""
     request[TREE_STAMP] = request.app[FACE].library.collections.change_count()
     request[REVISION] = request.app[FACE].revision()
     response = await handler(request)
@@ -169,7 +173,7 @@ async def insert_sidebar(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 async def _render_for_view(request: web.Request) -> str:
-    """Render the sidebar of a whole view, and note what the user looks at."""
+    """Render the sidebar of a complete view, and record the page and folder that the user views."""
     template, context = request[RENDERED_TEMPLATE]
     tree: TreeView | None = context.get("tree")
     if tree is not None and is_seen_by_user(request):
@@ -186,7 +190,7 @@ async def _render_for_view(request: web.Request) -> str:
 
 
 async def _refresh_sidebar(request: web.Request) -> web.StreamResponse:
-    """Render the sidebar of an open view, if any tree has changed since `change_count`."""
+    """Render the sidebar of an open view again, if any tree has changed since the query's `change_count`."""
     face, query, tree, item = request.app[FACE], request.query, None, None
     if query.get("stamp") == str(request[TREE_STAMP]):
         return web.Response(status=204)

@@ -1,4 +1,4 @@
-"""The open branch of a collection, with the names and addresses that its templates need."""
+"""The path through a folder tree to the current view, with the names and addresses that templates need."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Folder, FolderEntry
 
 SIDEBAR_ROWS = 50
-"""Items and subfolders of one level beside a text. The folder's own view has all."""
+"""The most items and subfolders that the sidebar shows of one folder. The folder's own view has all."""
 _MAX_SIBLINGS = 1000
 
 
 class TreeRoot(NamedTuple):
-    """The tree of a circle or of another person, or else the user's own."""
+    """The root of a folder tree: a circle's, another person's, or the user's own if both fields are None."""
 
     circle: str | None = None
     author: str | None = None
@@ -48,6 +48,8 @@ def _root_query(root: TreeRoot) -> str:
 
 
 class TreeView:
+    """An open folder and the folders above it, for templates."""
+
     row_limit = SIDEBAR_ROWS
 
     def __init__(self, branch: Branch, known_people: KnownPeople) -> None:
@@ -81,7 +83,7 @@ class TreeView:
 
     @staticmethod
     def key_of(child: Child) -> str:
-        """Name an item or a folder as a move does."""
+        """Return the key that identifies an item or a folder in a move."""
         return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
 
     def owner_name(self, entry: FolderEntry) -> str:
@@ -89,7 +91,11 @@ class TreeView:
 
 
 def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
-    """Spell out the place that was chosen in the tree of Move. Only a folder's form has a `name`."""
+    """Expand the field `place`, the destination chosen in the Move view, into readers and a folder.
+
+    The readers go into `to`. The path goes into `parent` for a folder, whose form has a `name`, and else into
+    `folder`.
+    """
     if not (destination := dict(parse_qsl(form_field(form, "place")))):
         return dict(form)
     path = typed_path(f"{destination.get('path', '')}/{form_field(form, 'new')}")
@@ -97,7 +103,9 @@ def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
 
 
 async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str) -> str:
-    """Find the team's folder that a user typed as the tree shows it: by titles, and in any letter case.
+    """Return the path of a team's folder that the user typed as the tree shows it.
+
+    Its parts may be titles, in any letter case.
 
     Raises:
         DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
@@ -135,5 +143,6 @@ def _check_is_no_section(face: Face, team: str, name: str) -> None:
 
 
 async def load_item_tree(face: Face, item: ItemDetail, known_people: KnownPeople) -> TreeView | None:
+    """Load the folders from a tree's root down to an item. Return None if the item is in no tree."""
     branch = await face.library.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
     return None if branch is None else TreeView(branch, known_people)

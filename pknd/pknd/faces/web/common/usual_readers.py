@@ -1,4 +1,4 @@
-"""The readers that a form for something new shows first: the team that the user is in."""
+"""The choice of the audience that a form for a new item preselects, usually the user's current team."""
 
 from __future__ import annotations
 
@@ -11,7 +11,11 @@ from pknd.social.trust.own_circles import PRIVATE
 
 
 async def choose_default_readers(request: web.Request, requested: str = "") -> str:
-    """Choose the readers by `requested` from the address, else by the tree that this browser showed last."""
+    """Choose the audience to preselect in a form for a new item.
+
+    It is the one `requested` in the address, or else follows from the tree that this browser showed last and
+    the user's default.
+    """
     face = request.app[FACE]
     teams = list(face.library.collections.teams())
     can_write_to = {

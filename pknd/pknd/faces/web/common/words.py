@@ -1,4 +1,4 @@
-"""Times, numbers, people and news in the words of the web interface."""
+"""Formatting of times, lists, people and audiences for the web interface."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ _MONTHS = (
 )  # fmt: skip
 _WEEKDAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 BUILTIN_AUDIENCES = ("private", "trusted", "public")
-"""Any other audience is a circle or a person."""
+"""The audiences that every user has. Any other audience is a circle or a person."""
 STRANGER_DISTANCE = 3
-"""How far a person is from the user: 0 you, 1 trusted, 2 through somebody or a past team, 3 a stranger."""
+"""The `Speaker.distance` of a stranger.
+
+0 is the user, 1 a friend or colleague, and 2 a person known through somebody or from a past team.
+"""
 
 
 @value_class
 class Speaker:
-    """A person as views name them. `note` says how the user knows them."""
+    """A person as views show them, with a name and a distance. `note` says how the user knows them."""
 
     id: str
     name: str
@@ -34,11 +37,11 @@ class Speaker:
     is_trusted: bool = False
     is_feed: bool = False
     carrier: Speaker | None = None
-    """The person who passed the words on. The user has only her word for the name."""
+    """The person who passed the words on. Only this person vouches for the name."""
 
     @property
     def short_name(self) -> str:
-        """The name without that of a carrier."""
+        """The name without the addition ", through …" that names a carrier."""
         return self.id if self.carrier else self.name
 
     @property
@@ -53,7 +56,7 @@ class Speaker:
 
 
 def credit_speaker(name: str | None, author: Speaker) -> Speaker:
-    """Credit the person `name`, if there is one, with words that their author only carries."""
+    """Attribute words that `author` only passed on to the person `name`. Without a name, return `author`."""
     if name is None:
         return author
     carrier = "you" if author.own else author.name
@@ -73,7 +76,7 @@ def build_speaker(
     former_circles: tuple[str, ...] = (),
     met_in: tuple[str, ...] = (),
 ) -> Speaker:
-    """Place a person by their distance; `voucher_name` names who vouches for them."""
+    """Describe a person by how the user knows them. `voucher_name` names the person who vouches for them."""
     if trust is Trust.SELF:
         return Speaker(author, "You", 0)
     if trust is Trust.TRUSTED:
@@ -91,7 +94,7 @@ def build_speaker(
 
 
 def speaker_from_person(person: Person, voucher_name: str | None = None) -> Speaker:
-    """Place a person that the list of people has."""
+    """Describe a person from the list of people as a `Speaker`."""
     name = person.petname or person.member_name or person.name or person.id[-10:]
     claimed = not (person.petname or person.member_name)
     return build_speaker(
@@ -108,12 +111,12 @@ def speaker_from_person(person: Person, voucher_name: str | None = None) -> Spea
 
 
 def as_former_member(speaker: Speaker, circle: str) -> Speaker:
-    """Place a person beside what they wrote for a circle before they left it."""
+    """Describe a person as a former member of a circle, beside a text that they wrote for it."""
     return Speaker(speaker.id, speaker.name, 1, f"formerly in {circle}", has_left=True)
 
 
 def format_relative_time(time_ms: int, now_ms: int) -> str:
-    """Say a time as people do, in the machine's own time zone."""
+    """Format a time relative to now, such as "5 minutes ago" or "yesterday", in the local time zone."""
     try:
         then, now = datetime.fromtimestamp(time_ms / 1000), datetime.fromtimestamp(now_ms / 1000)
     except (OverflowError, OSError, ValueError):
@@ -136,7 +139,7 @@ def format_relative_time(time_ms: int, now_ms: int) -> str:
 
 
 def format_utc_date(time_ms: int) -> str:
-    """Say the date that a text gives itself. It is the same in every time zone."""
+    """Format the date that a text states for itself. It is the same in every time zone."""
     try:
         then = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms)
     except (OverflowError, OSError, ValueError):
@@ -145,13 +148,13 @@ def format_utc_date(time_ms: int) -> str:
 
 
 def format_calendar_day(text: str) -> str:
-    """Say a day that is given as YYYY-MM-DD."""
+    """Format a YYYY-MM-DD date in words, with its weekday."""
     then = date.fromisoformat(text)
     return f"{_WEEKDAYS[then.weekday()]}, {then.day} {_MONTHS[then.month - 1]} {then.year}"
 
 
 def format_date_time(time_ms: int) -> str:
-    """Say a time to the minute, in the machine's own time zone."""
+    """Format a date and time to the minute, in the local time zone."""
     try:
         then = datetime.fromtimestamp(time_ms / 1000)
     except (OverflowError, OSError, ValueError):
@@ -171,7 +174,7 @@ def join_with_and(words: list[str]) -> str:
 
 
 def describe_dimensions(item: ItemDetail) -> str:
-    """How large or long a picture, a recording, a film or a PDF is; empty for others."""
+    """Describe the pixel size, duration or page count of a media file or PDF. Return "" for other items."""
     pixel_size = f"{item.width} × {item.height}" if item.width and item.height else ""
     duration = "" if item.duration_ms is None else amounts.format_duration(round(item.duration_ms / 1000))
     pages = "" if item.pages is None else amounts.count(item.pages, "page")
@@ -194,7 +197,7 @@ def describe_audience(audience: str, trusted_names: list[str], *, is_own: bool, 
 
 
 def summarise_names(names: list[str]) -> str:
-    """Name three people, and count the others."""
+    """Join up to three names for a sentence, and count the others: "A, B, C and 2 more"."""
     return join_with_and(names if len(names) <= 3 else [*names[:3], f"{len(names) - 3} more"])
 
 

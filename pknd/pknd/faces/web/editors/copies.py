@@ -1,4 +1,4 @@
-"""New texts that begin with another one: from a team's template, or as a copy."""
+"""Views for a new text that starts from another one: from a team's template, or as a copy."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ async def _list_templates(request: web.Request) -> web.StreamResponse:
 
 
 async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
-    """Open the editor with an item's text. With `to` it is a template, which goes into `folder` there."""
+    """Open the editor with a copy of an item's text.
+
+    If the query has `to`, the item is a template, and the new page goes into `folder` of that team.
+    """
     face, query = request.app[FACE], request.query
     origin = await face.library.templates.fetch_template(request.match_info["item"])
     context = await _cutting_context(face, origin)
@@ -79,7 +82,10 @@ async def _publish_cutting(request: web.Request) -> web.StreamResponse:
 
 
 async def _cutting_context(face: Face, origin: ItemDetail) -> dict[str, Any]:
-    """Gather what the form of a cutting shows. The first of the `audiences` readers is the usual one."""
+    """Gather the template context for the form of a cutting.
+
+    The first `audiences` audience is the default.
+    """
     known_people, circles = await face.known_people(), await face.writable_circles()
     audiences = [PRIVATE]
     if origin.audience == PUBLIC:

@@ -1,4 +1,4 @@
-"""The editor's form as a draft, and a stored draft as a form."""
+"""Conversion between the fields of the editor's form and a stored draft."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from pknd.library.drafts.service import DraftForm, RebasedDraft
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
 
 NEW_DRAFT = "new"
-"""In an editor's address, the draft that leaves the stored ones alone."""
+"""The value of `draft` in an editor's address that starts a new draft, and resumes no stored one."""
 STORED_FILE_KEY = "draft"
-"""In the field `kept`, the key of a file that lies in the form's draft."""
+"""The key, in the form field `kept`, of a file that is stored with the form's draft."""
 _DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
 _DRAFT_ID = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
@@ -40,6 +40,7 @@ _CAUSE_MESSAGES = {
 
 
 def describe_cause(cause: str) -> str:
+    """Return the sentence that tells the user why a draft was changed, or "" if there is none."""
     return _CAUSE_MESSAGES.get(DraftCause(cause), "")
 
 
@@ -48,7 +49,7 @@ def parse_tags(text: str) -> tuple[str, ...]:
 
 
 def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
-    """Read the draft in a form. A tab of an earlier release sends neither stamp nor start."""
+    """Parse the editor's values into a draft. A tab of an earlier release sends no `stamp` or `start`."""
     new_id, base, versions = face.random_bytes(8).hex(), None, tuple[Cid, ...]()
     with suppress(ValueError, RecursionError):
         versions = tuple(map(parse_cid, values["base"].split()))
@@ -72,6 +73,7 @@ def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
 
 
 def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
+    """Return the form values that fill the editor with a stored draft."""
     content, base = draft.content, draft.base
     values = {"title": content.title, "tags": ", ".join(content.tags), "text": content.text}
     if base is not None:
@@ -81,7 +83,7 @@ def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
 
 
 async def encode_draft_base(face: Face, item: ItemDetail) -> str:
-    """Describe the shown text of an item for a hidden field."""
+    """Encode the text and versions that an edit of an item starts from, for a hidden form field."""
     content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
     return encode_base(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
@@ -90,9 +92,9 @@ async def encode_draft_base(face: Face, item: ItemDetail) -> str:
 async def editor_context(
     request: web.Request, values: Mapping[str, str], item: ItemDetail | None = None, place: str = ""
 ) -> dict[str, Any]:
-    """Gather the context of an editor that opens with `values`, or with its draft.
+    """Gather the template context of an editor that opens with `values`, or resumes a stored draft.
 
-    `item` has the text that it changes, and `place` is then the last part of its address.
+    `item` is the item that is edited, if any. `place` is then the last part of the editor's address.
     """
     face, requested_id = request.app[FACE], request.query.get("draft")
     drafts, new_id = face.library.drafts, face.random_bytes(8).hex()
@@ -141,7 +143,7 @@ async def draft_changes(draft: Draft) -> list[DiffBlock]:
 
 
 async def end_orphaned_draft(face: Face, outcome: RebasedDraft) -> tuple[str, list[str]]:
-    """End a draft whose page is gone. Return where its writer goes, and what she is told there."""
+    """End a draft whose page is gone. Return the address to go to, and the messages to show there."""
     if outcome.page is None:
         raise TypeError("only the draft of an item can lose its page")
     async with face.library.drafts.lock:

@@ -1,4 +1,4 @@
-"""Drafts: their list, and the routes by which editors save and discard them."""
+"""The list of drafts, and the routes by which editors save and discard drafts."""
 
 from __future__ import annotations
 
@@ -47,7 +47,10 @@ async def _list_drafts(request: web.Request) -> web.StreamResponse:
 
 
 async def _render_draft(face: Face, draft: Draft) -> Markup | None:
-    """Render a draft as its readers would see it, with its changes marked. None if they would see none."""
+    """Render a draft as its readers would see it, with its changes marked.
+
+    Return None if they would see no change.
+    """
 
     async def render(text: str) -> Markup:
         values = {"text": text, "title": draft.title, "attached": "\n".join(draft.files)}
@@ -85,9 +88,12 @@ async def _save_draft(request: web.Request) -> web.StreamResponse:
 
 
 async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
-    """Store a tab's draft, or with `rebase_form` only look at its page.
+    """Store a tab's draft, and return the JSON reply.
 
-    An `outdated` tab stops the typing, sends its text once more as `last`, and is told its next `address`.
+    With the field `rebase_form`, only check the draft's page.
+
+    A tab that is told `outdated` stops the typing, sends its text once more with `last`, and gets its next
+    `address`.
     """
     face = request.app[FACE]
     editor_form, drafts = EditorForm(face, await face.read_form(request)), face.library.drafts
@@ -139,7 +145,7 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
 
 
 async def _discard_draft(request: web.Request) -> web.StreamResponse:
-    """Discard a draft from the list, or with its whole form from the editor."""
+    """Discard a draft. The list of drafts sends only its id, and the editor sends its complete form."""
     face = request.app[FACE]
     editor_form = EditorForm(face, await face.read_form(request))
     draft_form = editor_form.draft_form if "text" in editor_form.fields else None

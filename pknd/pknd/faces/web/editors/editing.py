@@ -1,4 +1,4 @@
-"""Edit: the editor for the next version of an item."""
+"""The Edit view: the editor for the next version of an item."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def load_editable_item(face: Face, ref: str) -> ItemDetail:
-    """Fetch an item with its whole text, as its editor needs it."""
+    """Fetch an item with its complete text for the editor. Raise DomainError if it cannot be edited."""
     item = await face.library.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
     if item.kind == "bookmark" and not item.size:
         item = replace(item, text="", text_state=TextState.WHOLE)
@@ -135,7 +135,10 @@ def _address_and_warnings(published: Published) -> tuple[str, Sequence[str]]:
 
 
 async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, RebasedDraft] | web.StreamResponse:
-    """Find the item that a sent form changes by now, with its reference. Answer the form if it is gone."""
+    """Return the reference and item that a sent form now edits, and the outcome of checking its draft.
+
+    If the item is gone, return the response for the browser instead.
+    """
     face, ref = request.app[FACE], request.match_info["item"]
     form, drafts = EditorForm(face, await face.read_form(request)), face.library.drafts
     outcome = await drafts.rebase_form(form.draft_form)
@@ -164,7 +167,7 @@ async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, Rebas
 
 
 async def check_merge_outcome(face: Face, item: ItemDetail, outcome: RebasedDraft) -> None:
-    """Refuse a form whose writer must first see its new readers, or its merge with the surviving text."""
+    """Refuse a form whose writer must first see the page's new readers, or new conflicts from a merge."""
     draft, start = outcome.draft, outcome.original_base
     if outcome.status is not RebaseStatus.MERGED or start is None:
         return
@@ -178,7 +181,7 @@ async def check_merge_outcome(face: Face, item: ItemDetail, outcome: RebasedDraf
 
 
 async def build_edit_request(form: EditorForm, item: ItemDetail) -> EditRequest:
-    """Read the edit of an item in a form."""
+    """Build the request that edits an item from the editor's form, and sign the form's files."""
     return EditRequest(
         text=_with_line_ends_of(item.text or "", await form.attach_files(item)),
         title=form.title or None,
@@ -194,7 +197,7 @@ def _with_line_ends_of(old: str, text: str) -> str:
 
 
 async def edited_item_context(face: Face, item: ItemDetail) -> dict[str, Any]:
-    """Gather what editor.html shows of the item that is edited."""
+    """Gather the context that editor.html needs about the item that is edited."""
     known_people = await face.known_people()
     readers = await face.describe_readers(item, known_people)
     return {
@@ -246,9 +249,9 @@ async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[st
 
 
 async def choose_wording(face: Face, ref: str, choice: str) -> list[str]:
-    """Keep the wording that a button names, and return warnings."""
+    """Resolve a conflict by keeping the wording that the pressed button names. Return warnings."""
     conflict_name, _, wording = choice.partition(".")
-    # The buttons name the places of the text without the user's hidden comments.
+    # The buttons name the conflicts in the text without the user's hidden comments.
     visible_item = (await face.library.items.show(ref, fetch=False, timeout_s=0)).for_editor()
 
     def apply_choice(item: ItemDetail) -> str | None:
@@ -265,7 +268,10 @@ async def choose_wording(face: Face, ref: str, choice: str) -> list[str]:
 async def _rewrite_part(
     face: Face, ref: str, part_name: str, rewrite_text: Callable[[ItemDetail], str | None]
 ) -> list[str]:
-    """Change one part of the current text. `rewrite_text` returns None if the part is gone."""
+    """Publish a change to one part of the current text, and return warnings.
+
+    `rewrite_text` returns the new text, or None if the part is gone.
+    """
     item = await load_editable_item(face, ref)
     if item.trashed is not None:
         raise DomainError(ErrorCode.CONFLICT, "This page was moved to the trash meanwhile. Restore it first.")
@@ -282,7 +288,7 @@ async def _rewrite_part(
 
 
 def _title_after_choice(item: ItemDetail, text: str) -> str:
-    """Let the title follow a choice among the wordings of the heading."""
+    """Return the title for the new text. It changes if the user chose among wordings of the heading."""
     before = item.text or ""
     was_disputed = f"# {item.title}" in before.splitlines() and not title_heading(before)
     return (was_disputed and title_heading(without_comments(text))) or item.title

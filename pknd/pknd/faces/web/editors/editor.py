@@ -1,4 +1,7 @@
-"""The form of the editor that Write, Edit, Join and Suggest share. Their templates extend editor.html."""
+"""The editor's form, which the views Write, Edit, Join and Suggest share.
+
+Their templates extend editor.html.
+"""
 
 from __future__ import annotations
 
@@ -44,11 +47,14 @@ _TEXT_MISSING_MESSAGE = (
     "Words of the page were erased, and the remaining text has not arrived. Try again soon."
 )
 VISUAL_EDITOR_SCRIPT = Path(__file__).parents[1] / "static" / "built" / "editor.js"
-"""It is missing if npm's packages could not be had when pkn was built."""
+"""The built script of the visual editor. It is missing if npm's packages were unavailable at the build."""
 
 
 class EditorForm:
-    """A form of the editor as it was sent. `values` has all its texts, and fills a form that comes back."""
+    """The editor's form as the browser sent it, with its files.
+
+    `values` has all its text fields, and fills the form when it is shown again.
+    """
 
     def __init__(
         self, face: Face, fields: MultiMapping[Any], overrides: Mapping[str, str] | None = None
@@ -63,11 +69,11 @@ class EditorForm:
         self.title, self.tags, self.text = content.title, content.tags, content.text
         self.files: list[PendingFile] = []
         self.item_by_file_name: dict[str, str] = {}
-        """The item of each file that `attach_files` has signed, by its name."""
+        """The item id of each file that `attach_files` has signed, by the file's name."""
         self._uploads: list[Upload] = []
 
     def adopt_draft(self, draft: PrivateDraft) -> None:
-        """Go on with the form's draft as it was brought up to its page."""
+        """Take over the text and values of the form's draft, as updated to the page's current state."""
         self.values |= draft_to_values(draft) | {"head": ""}
         self.title, self.tags, self.text = draft.content.title, draft.content.tags, draft.content.text
 
@@ -83,7 +89,7 @@ class EditorForm:
             self.adopt_draft(outcome.draft)
 
     async def receive_files(self) -> None:
-        """Gather the files that waited, those of the draft, and the new ones."""
+        """Collect the form's files: pending uploads, files stored with the draft, and new uploads."""
         kept_files = (str(value).partition("/") for value in self.fields.getall("kept", []))
         drafts, draft_id = self._face.library.drafts, self.values["draft"]
         draft_files = {
@@ -152,7 +158,7 @@ class EditorForm:
 
 
 SaveForm = Callable[[EditorForm], Awaitable[tuple[str, Sequence[str]]]]
-"""Writes what a form holds. Returns the address to go to, and warnings to show there."""
+"""A function that writes a form's content. It returns the address to go to, and warnings to show there."""
 
 
 async def handle_editor_form(
@@ -163,9 +169,10 @@ async def handle_editor_form(
     /,
     **context: Any,
 ) -> web.StreamResponse:
-    """Save a form. For a preview, or when it is refused, it comes back with all its texts and files.
+    """Handle a sent editor form: publish it through `save`, keep it as a draft, or preview it.
 
-    `overrides` takes the place of some of its fields.
+    After a preview or a refusal the form is shown again, with all its texts and files. `overrides` replaces
+    some of its fields.
     """
     face, status = request.app[FACE], 200
     form = EditorForm(face, await face.read_form(request), overrides)
@@ -230,7 +237,7 @@ def leave_editor(request: web.Request, address: str, warnings: Sequence[str]) ->
 
 
 def item_to_values(item: ItemDetail) -> Mapping[str, str]:
-    """Fill the editor with an item."""
+    """Return the form values that fill the editor with an item."""
     base = " ".join(item.shown)
     return BLANK_VALUES | {
         "title": item.title,

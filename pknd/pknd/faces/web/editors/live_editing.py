@@ -1,4 +1,4 @@
-"""The sockets of open tabs: the editor's shared draft, the list of writers, and the daemon's pulse."""
+"""Live editing: the WebSockets for a shared draft, the list of writers, and a tab's heartbeat."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _MAX_MESSAGE_BYTES = 1 << 20
 """An offer has up to 384 KiB of steps, which grow as a string within JSON."""
 _HELLO_SECONDS = 30.0
 _HEARTBEAT_SECONDS = 30.0
-"""A phone that has left the network closes nothing, and would be shown as writing."""
+"""The time between pings. A phone that leaves the network closes nothing, and would seem to be writing."""
 _FETCH_SECONDS = 10.0
 
 
@@ -73,7 +73,7 @@ async def _run_until_first_ends(*coroutines: Coroutine[Any, Any, object]) -> Non
 
 
 async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
-    """Answer each beat of a tab with a count of the changes that editors mind."""
+    """Answer each heartbeat of a tab with a count of the store's changes that concern editors."""
     changes, socket = request.app[FACE].changes, await _open_websocket(request)
     with suppress(ConnectionError):
         while True:
@@ -83,7 +83,7 @@ async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
 
 
 async def _stream_writers(request: web.Request) -> web.StreamResponse:
-    """Name the people who edit an item: at once, and then at each change."""
+    """Send the list of people who are editing an item: at once, and then at each change."""
     face = request.app[FACE]
     wakeup = face.changes.wakeup(Topic.WRITING)
     item = request.match_info["item"]
@@ -109,7 +109,7 @@ async def _stream_writers(request: web.Request) -> web.StreamResponse:
 
 
 async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
-    """Pass a tab's offers and cursor to the shared draft, and its events back."""
+    """Connect a tab to an item's shared draft: pass on its edits and cursor, and send the events back."""
     face, socket = request.app[FACE], await _open_websocket(request, _HEARTBEAT_SECONDS)
     with suppress(ConnectionError, TimeoutError):
         try:
@@ -153,13 +153,13 @@ async def _forward_messages(socket: web.WebSocketResponse, tab: Tab) -> None:
 
 
 async def _strip_hidden_comments(request: web.Request) -> web.StreamResponse:
-    """Answer with the part of a text that others may see."""
+    """Answer with a text without its hidden comments, which is the part that others may see."""
     text = form_field(await request.app[FACE].read_form(request), "text")
     return web.json_response({"text": await asyncio.to_thread(without_comments, text)})
 
 
 async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
-    """Merge a text that was written apart with the shared one."""
+    """Merge a text that was written outside the shared draft with the shared draft's text."""
     face = request.app[FACE]
     fields = await face.read_form(request)
     base_text: str | None = form_field(fields, "since")
@@ -176,9 +176,9 @@ async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
 
 
 def _three_way_merge(base_text: str | None, mine: str, theirs: str) -> str:
-    """The hidden comments of `mine` stay.
+    """Merge two texts, and keep the hidden comments of `mine`.
 
-    Without `base_text`, each difference becomes a choice of wordings.
+    Without `base_text`, each difference becomes a conflict with a choice of wordings.
     """
     base = None if base_text is None else without_comments(base_text).replace("\r\n", "\n")
     visible_mine = without_comments(mine)

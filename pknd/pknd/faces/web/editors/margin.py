@@ -1,4 +1,7 @@
-"""The threads beside an editor, and their passages in its draft. Its words are never sent on."""
+"""The comment threads beside an editor, and the positions of their quotations in its draft.
+
+The draft's words are never sent to other machines.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +34,15 @@ async def _load_item(request: web.Request) -> ItemDetail:
 
 
 def _has_changed_readers(request: web.Request, item: ItemDetail) -> bool:
-    """A page gets a new id with new readers. The editor's forms keep the old one, so they are refused."""
+    """Tell whether a page got other readers, and so a new id, since the editor was opened.
+
+    The editor's forms keep the old id, so they are refused.
+    """
     return item.item != request.match_info["item"]
 
 
 async def _render_threads(request: web.Request) -> web.StreamResponse:
-    """Render the open threads. Accepting a suggestion changes the text, so those stay on the page."""
+    """Render the open threads. Suggestions are left out, since accepting one changes the text."""
     face, item = request.app[FACE], await _load_item(request)
     if _has_changed_readers(request, item):
         return web.Response(content_type="text/html")
@@ -64,7 +70,7 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
 
 
 async def _locate_passages(request: web.Request) -> web.StreamResponse:
-    """Find some threads' passages in a draft's words. The offsets count no white space."""
+    """Find the passages that some threads quote in a draft's text. The offsets count no white space."""
     fields, item = await request.app[FACE].read_form(request), await _load_item(request)
     thread_names = set(form_field(fields, "threads").split())
     quotes = {f"thread-{comment.id}": comment.quote for comment in item.comments if comment.quote}
@@ -78,7 +84,10 @@ async def _locate_passages(request: web.Request) -> web.StreamResponse:
 
 
 async def _check_quotable(request: web.Request) -> web.StreamResponse:
-    """Name the published versions, if they have the selected words. A comment quotes nothing else."""
+    """Answer with the published versions if they contain the selected words, and else with "".
+
+    A comment can quote only published words.
+    """
     face = request.app[FACE]
     fields, item = await face.read_form(request), await _load_item(request)
     quote, before, after = (form_field(fields, name) for name in ("quote", "before", "after"))

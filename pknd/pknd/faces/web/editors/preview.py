@@ -27,13 +27,15 @@ from pknd.library.links.resolved import IMG_TAG, PICTURE_TYPES, Links
 from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
-"""Markdown would make headings and quotations of these lines."""
+"""The marker lines of a merge conflict. Markdown would make headings and quotations of them."""
 _MAX_PARTS = 20
-"""In one request. The editor asks again for the others."""
+"""The most parts that one request renders. The editor asks again for the others."""
 
 
 @value_class
 class Preview:
+    """The rendered text of an editor's form, and warnings for its writer."""
+
     text: Markup
     warnings: Sequence[str]
 
@@ -115,7 +117,7 @@ async def _show_preview(request: web.Request) -> web.StreamResponse:
 
 
 async def _send_pending_picture(request: web.Request) -> web.StreamResponse:
-    """Send a picture that waits for its form."""
+    """Send a picture that was uploaded with an editor's form, and is not published yet."""
     file = request.app[FACE].pending_files.get(request.match_info["key"])
     if file is None or (media_type := media_type_for(file.path.name) or "") not in PICTURE_TYPES:
         raise web.HTTPNotFound

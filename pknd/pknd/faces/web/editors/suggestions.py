@@ -1,4 +1,7 @@
-"""Suggest a change, decline one, and choose whether friends can edit a page. Accepting is a merge."""
+"""Views that suggest a change, decline a suggestion, and set whether friends can edit a page.
+
+Accepting a suggestion is a merge.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Write: the editor for a new note, page or question."""
+"""The Write view: the editor for a new note, page or question."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 _ONWARD_TO_TEAMS = "teams"
-"""The consent whose words name teams. A tab of an earlier release sends "yes", for friends only."""
+"""The value of `onward` by which the user agrees that a question is passed on, also in teams.
+
+A tab of an earlier release sends "yes", which covers friends only.
+"""
 
 
 def routes() -> list[web.RouteDef]:
@@ -39,7 +42,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _open_new_editor(request: web.Request) -> web.StreamResponse:
-    """Open an empty editor, or one that begins with what the address gives."""
+    """Open the editor for a new item: empty, or filled from the query parameters."""
     face = request.app[FACE]
     values = BLANK_VALUES | {
         name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")
@@ -57,7 +60,7 @@ async def _open_new_editor(request: web.Request) -> web.StreamResponse:
 
 
 async def _complete_folders(request: web.Request) -> web.StreamResponse:
-    """List the paths and labels of the folders that a text for some readers can go into."""
+    """List the paths and labels of the folders that a text for the audience `to` can go into."""
     collections, audience = request.app[FACE].library.collections, request.query.get("to", "")
     tree_request = TreeRequest(audience if audience in collections.circle_names() else None, limit=1)
     tree = await collections.tree(tree_request, include_circles=False)
@@ -122,7 +125,7 @@ async def _write_context(face: Face) -> dict[str, Any]:
 
 
 def _title_from_files(form: EditorForm) -> str | None:
-    """Name a text by its files, if it has no words that pkn could make a title of."""
+    """Make a title from the names of the attached files, if the text has no words for a title."""
     note = capture_markdown(form.text, fallback_title="")
     if note.title or first_prose_line(note.excerpt or note.text or ""):
         return None

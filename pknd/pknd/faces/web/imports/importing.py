@@ -1,4 +1,4 @@
-"""Import in the browser: choosing or dropping files, the plan, the progress and the account."""
+"""Views of an import in the browser: choosing or dropping files, the plan, the progress and the report."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.own_circles import PRIVATE
 
 _WAIT_SECONDS = 1.0
-"""A small import is done by then, and needs no view of its progress."""
+"""The time that a view waits for the import. A small one is done by then, and needs no progress view."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -101,6 +101,7 @@ def _is_webkit(user_agent: str) -> bool:
 async def _show_upload(
     request: web.Request, status: int = 200, refusal: DomainError | None = None
 ) -> web.Response:
+    """Show an upload's plan, progress or report, or the question whether it replaces a file."""
     face, upload = request.app[FACE], request.app[UPLOADS][request.match_info["key"]]
     if upload.task is not None:
         await asyncio.wait([upload.task], timeout=_WAIT_SECONDS)
@@ -122,6 +123,7 @@ async def _show_upload(
 
 
 async def _handle_decision(request: web.Request) -> web.StreamResponse:
+    """Act on the button pressed for an upload: cancel, replace a file, plan again, or import."""
     face, uploads, key = request.app[FACE], request.app[UPLOADS], request.match_info["key"]
     fields = await face.read_form(request)
     upload, action = uploads[key], form_field(fields, "do")
@@ -158,7 +160,7 @@ async def _handle_decision(request: web.Request) -> web.StreamResponse:
             folder=(target_folder or "").strip("/") or None,
             former_addresses=former_addresses,
         )
-        # Another folder has other namesakes, so it needs its own plan.
+        # Other names may clash in another folder, so it needs its own plan.
         if (
             action == "import"
             and upload.summary is not None
@@ -185,7 +187,7 @@ async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.
 
 
 def _replacement_problem(item: ItemDetail, name: str) -> str | None:
-    """Say why an uploaded file cannot be an item's next version."""
+    """Say why an uploaded file cannot be an item's next version, or return None if it can."""
     if item.kind != "file" or item.trashed:
         return "Only a file outside of the trash can be replaced."
     if item.editing != DIRECTLY:

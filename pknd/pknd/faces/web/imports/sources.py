@@ -68,7 +68,10 @@ def routes() -> list[web.RouteDef]:
 
 
 def _form_handler(view: _View, **actions: _FormAction) -> Callable[[web.Request], Awaitable[web.Response]]:
-    """Handle the forms of a view. It then shows the outcome, or the trouble beside what was typed."""
+    """Build the handler for a view's forms. The field `do` names one of `actions`.
+
+    The view then shows the action's outcome, or its error beside the typed values.
+    """
 
     async def handle(request: web.Request) -> web.Response:
         face = request.app[FACE]
@@ -211,7 +214,7 @@ async def _download_media(request: web.Request) -> web.Response:
 async def _show_folders(request: web.Request, **context: Any) -> web.Response:
     face = request.app[FACE]
     context |= await _audience_context(request)
-    # Its plan is shown first, so a folder may start from the only team also where a text would not.
+    # A folder's plan is shown first, so its form may preselect the only team even where a text's would not.
     if len(circles := set(await _writable_circle_names(face)) - face.teams_of_two().keys()) == 1:
         context["preselected"] = circles.pop()
     return face.render(
@@ -318,6 +321,7 @@ async def _audience_context(request: web.Request) -> dict[str, object]:
 
 
 async def _await_summary(steps: AsyncGenerator[Progress | _T, None]) -> _T:
+    """Run an operation to its end, skip its progress events, and return its summary."""
     async with aclosing(steps):
         [summary] = [step async for step in steps if not isinstance(step, Progress)]
     return summary

@@ -1,4 +1,4 @@
-"""Files that a browser sends for an import: their way to the disk, and their stay until it has ended."""
+"""Files that a browser uploads for an import: writing them to disk, and keeping them until it has ended."""
 
 from __future__ import annotations
 
@@ -27,21 +27,27 @@ from pknd.library.publishing.uploads import safe_file_name
 from pknd.storage.store.records.folder_names import readable_name
 
 MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
-"""More belongs to `pkn import`, which needs no copy."""
+"""The limits of one upload. Larger imports belong to `pkn import`, which needs no copy."""
 _MAX_FOLDER_DEPTH = 40
 _MAX_IDLE_UPLOADS = 8
 _EXPIRY_SECONDS = 3600.0
 _CHUNK_BYTES, _SPACE_CHECK_BYTES = 256 * 1024, 16 * 1024 * 1024
-"""The free room is checked again after the second."""
+"""The size of one read, and the number of bytes after which the free disk space is checked again."""
 _FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
-"""As browsers write it (HTML, 4.10.21.8). aiohttp finds no name there if it has two semicolons."""
+"""A file part's header as browsers write it (HTML, 4.10.21.8).
+
+aiohttp finds no name there if the name has two semicolons.
+"""
 # Its warning would put the name of a private file into the log.
 warnings.simplefilter("ignore", BadContentDispositionHeader)
 
 
 @dataclass(slots=True)
 class Upload:
-    """Received files. They are imported by `request`, or the only one becomes the next version of `item`."""
+    """The files of one upload, and the state of their import.
+
+    They are imported by `request`, or the only file becomes the next version of `item`.
+    """
 
     folder: Path
     request: ImportRequest
@@ -50,7 +56,7 @@ class Upload:
     lacks_hidden_files: bool = False
     """The browser has left out the files of a folder whose names begin with a dot."""
     was_replanned: bool = False
-    """The user asked for the import, and got the plan for another folder first."""
+    """The user asked for the import but changed the folder, and so got a new plan first."""
     has_new_folder_name: bool = False
     """The user has typed the name of a new folder."""
     task: asyncio.Task[None] | None = None
@@ -69,7 +75,7 @@ class Upload:
 
 
 class Uploads:
-    """The uploads that wait for the user's word, are imported, or show their account."""
+    """The uploads that wait for the user's decision, are being imported, or show their report."""
 
     def __init__(self, face: Face) -> None:
         self._face = face
@@ -82,6 +88,7 @@ class Uploads:
         return self._uploads[key]
 
     async def add(self, upload: Upload) -> str:
+        """Register an upload, and return its key. The oldest idle uploads beyond the limit are discarded."""
         key = self._face.random_bytes(8).hex()
         idle_keys = [other_key for other_key, other in self._uploads.items() if not other.is_importing]
         self._uploads[key] = upload
@@ -91,7 +98,7 @@ class Uploads:
         return key
 
     def start_import(self, key: str, import_request: ImportRequest, request: web.Request) -> None:
-        """Begin a plan or the import. It goes on if the browser leaves."""
+        """Start the import or its dry run in the background. It goes on if the browser leaves."""
         upload = self[key]
         upload.request, upload.progress, upload.summary, upload.error = import_request, None, None, None
         upload.task = self._tasks.begin(self._run_import(upload, request))
@@ -158,6 +165,7 @@ UPLOADS = web.AppKey("uploads", Uploads)
 
 
 async def uploads_lifespan(app: web.Application) -> AsyncIterator[None]:
+    """Give an application its `Uploads` at the start, and discard them all when it stops."""
     app[UPLOADS] = uploads = Uploads(app[FACE])
     yield
     await uploads.close()
@@ -214,8 +222,8 @@ async def _write_parts(request: web.Request, folder: Path) -> None:
 
 
 def _create_file(folder: Path, name: str) -> IO[bytes]:
-    """Open a new file below a folder, whatever its name says. A namesake gets a number."""
-    # Browsers write a quote so.
+    """Create a file that stays inside `folder`, whatever its name says. A duplicate name gets a number."""
+    # Browsers write a quotation mark as %22.
     names = [safe_file_name(part) for part in name.replace("%22", '"').split("/") if part.strip(".")] or [
         "file"
     ]

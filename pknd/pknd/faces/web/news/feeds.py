@@ -1,4 +1,4 @@
-"""Feeds for other programs on this machine. They have no cookie, so their addresses hold a secret."""
+"""Routes that serve feeds to programs on this machine. These have no cookie, so each address has a secret."""
 
 from __future__ import annotations
 

@@ -31,6 +31,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def show_personal_home(request: web.Request) -> web.StreamResponse:
+    """Show the user's own home view, or send a user without a name to the welcome view."""
     face = request.app[FACE]
     services = face.services
     on_phone = ON_PHONE in request.app
@@ -77,14 +78,18 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
 
 
 def _search_recipients(face: Face) -> list[str]:
-    """Name all who may get the words of a search now."""
+    """Name all people who may receive the words of a search now."""
     view, peers = face.social.people.view, face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
     return sorted(map(view.peer_label, people))
 
 
 async def needs_personal_home(face: Face) -> bool:
-    """Tell whether a name is missing, or a change of rights must not wait until the user opens the inbox."""
+    """Tell whether the user must see the personal home view rather than a team's.
+
+    That is so if the user has no name yet, or if a change of rights must not wait until the user opens the
+    inbox.
+    """
     news = await face.finding.news.news(limit=1, bundled=True)
     if news.roles or news.refused or news.trusting or not all(change.present for change in news.members):
         return True
@@ -92,7 +97,7 @@ async def needs_personal_home(face: Face) -> bool:
 
 
 async def alerts_context(request: web.Request) -> dict[str, Any]:
-    """Gather what alerts.html shows. It names paths and addresses, so a phone gets none of it."""
+    """Gather the context of alerts.html. It names paths and addresses, so a phone gets none of it."""
     if ON_PHONE in request.app:
         return {"problems": (), "alerts": ()}
     services = request.app[FACE].services

@@ -1,4 +1,4 @@
-"""The inbox, its count in every view, and the one stream that keeps all open views up to date."""
+"""The inbox, its unread count in every view, and the one stream that keeps all open views up to date."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def routes() -> list[web.RouteDef]:
 
 @web.middleware
 async def add_unread_count(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Count the unread entries for the menu of a whole view."""
+    """Count the unread inbox entries for the menu, if the request is for a complete view."""
     if COOKIE in request and _is_navigation(request):
         request[UNREAD_COUNT] = await _count_unread(request)
     return await handler(request)
@@ -44,7 +44,7 @@ async def _count_unread(request: web.Request) -> int:
 
 
 def is_seen_by_user(request: web.Request) -> bool:
-    """Tell whether a person will see the answer, which is not so for a refresh or a prefetch."""
+    """Tell whether a person will see the response, which is not so for a background refresh or a prefetch."""
     return _is_navigation(request) and "Sec-Purpose" not in request.headers
 
 
@@ -87,7 +87,7 @@ async def _stream_inbox_changes(request: web.Request) -> web.StreamResponse:
 
 
 async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
-    """Send the count after every change of the store."""
+    """Stream the unread count, the revision and the tree stamp after every change of the store."""
     face = request.app[FACE]
 
     async def read_state() -> str:

@@ -29,7 +29,10 @@ async def _switch_notifications(request: web.Request) -> web.StreamResponse:
 
 
 async def _report_system_problem(request: web.Request) -> web.StreamResponse:
-    """Say why the system may not notify. A script asks, so that no view waits for a service that hangs."""
+    """Answer with the reason why the operating system may not show notifications, or with "".
+
+    A script asks for this separately, so that no view waits for a service that hangs.
+    """
     return web.json_response(await request.app[FACE].services.notifications.system_problem())
 
 

@@ -1,4 +1,4 @@
-"""Watching pages and folders: their buttons, and the list of all."""
+"""The buttons that watch a page or folder, and the list of everything that the user watches."""
 
 from __future__ import annotations
 
@@ -14,7 +14,11 @@ from pknd.faces.web.face import FACE, Face, form_field, local_address
 
 
 class WatchButton(NamedTuple):
-    """The button for a page or folder. `watched_parent` is a watched folder that has it."""
+    """The state of the button that watches a page or folder.
+
+    `fields` are the values of its form. `watched_parent` is a watched folder that contains the page or
+    folder.
+    """
 
     fields: dict[str, str | None]
     is_watched: bool

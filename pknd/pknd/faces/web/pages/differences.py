@@ -12,12 +12,12 @@ from pkn_protocol.values import value_class
 _WORD_OR_SPACE = re.compile(r"\s+|[^\s]+")
 _HUNK_HEADER = re.compile(r"^@@ .* @@")
 _MAX_WORD_PAIRS = 4_000_000
-"""Pairs of words compared for one view. The work grows with the product of both sides."""
+"""The most pairs of words that are compared for one view. The work grows with the product of both sides."""
 
 
 @value_class
 class DiffPiece:
-    """Some words: `removed` is empty for what is the same, `added` is what stands there."""
+    """A run of words in a diff: `unchanged` text, or `removed` text and the text `added` in its place."""
 
     unchanged: str = ""
     removed: str = ""
@@ -26,14 +26,14 @@ class DiffPiece:
 
 @value_class
 class DiffBlock:
-    """One place of a text, with what changed in it; without a change it is there for orientation."""
+    """A block of lines in a diff. A block that is not `changed` is there as context."""
 
     pieces: tuple[DiffPiece, ...]
     changed: bool
 
 
 def suggestion_blocks(comments: Sequence[Comment]) -> dict[str, list[DiffBlock]]:
-    """Find the places of each suggestion. Together they take as long as one diff."""
+    """Return each suggestion's diff blocks, by its comment's id. All share the work limit of one diff."""
     diffs = {comment.id: comment.suggestion.diff for comment in comments if comment.suggestion is not None}
     return {
         comment_id: list(parse_diff_blocks(diff, _MAX_WORD_PAIRS // len(diffs)))
@@ -42,7 +42,7 @@ def suggestion_blocks(comments: Sequence[Comment]) -> dict[str, list[DiffBlock]]
 
 
 def parse_diff_blocks(diff: str, max_pairs: int = _MAX_WORD_PAIRS) -> Iterator[DiffBlock]:
-    """The places of a unified diff."""
+    """Split a unified diff into blocks, and compare the changed ones word by word up to `max_pairs`."""
     removed: list[str] = []
     added: list[str] = []
     unchanged: list[str] = []

@@ -30,7 +30,10 @@ _TAG = re.compile("<[^<>]*>")
 
 @value_class
 class Document:
-    """`text` is None for a file without a layout. `warnings` are for the person who shared it."""
+    """A document or table as its view shows it.
+
+    `text` is None for a file without a layout. `warnings` are for the person who shared it.
+    """
 
     text: FormattedText | None = None
     warnings: tuple[str, ...] = ()
@@ -45,7 +48,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def render_document(face: Face, item: ItemDetail) -> Document:
-    """Lay out an item that is a document or a table."""
+    """Render an item that is a document or a table, and say whether it can be converted to a page."""
     items, name, is_own = face.library.items, (item.name or "").lower(), item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
         table = await asyncio.to_thread(csv_table, item.text, is_complete=item.text_state is TextState.WHOLE)

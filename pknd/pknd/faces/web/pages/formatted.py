@@ -1,7 +1,7 @@
-"""An item's text as its reader sees it, and the differences between two such texts.
+"""Rendering of an item's text as its reader sees it, and of the differences between two such texts.
 
-The result is kept, in memory and in the store, under all that it is made of.
-So a renamed target or a lost right leads to another entry.
+The result is cached in memory and in the store, under a key of everything that it depends on. So a renamed
+link target or a lost right leads to another cache entry.
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ from pknd.library.versions.incomplete_text import incomplete_item_warning
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
 _CHARS_PER_LINK = 500
-"""The memory that one link of a key takes."""
+"""The memory that one link in a cache key is taken to need, in characters."""
 
 
 @value_class
 class FormattedText:
-    """`html` is None where the text is not here, or is only the title.
+    """An item's text as clean HTML, and the `outline` that lists its headings.
 
-    `table_of_contents` lists its headings.
+    `html` is None if the text is not on this machine, or is only the title.
     """
 
     html: Markup | None = None
@@ -58,7 +58,7 @@ class FormattedText:
 async def format_item_text(
     face: Face, item: ItemDetail, *, has_byline: bool = False, with_controls: bool = True
 ) -> FormattedText:
-    """Render an item's text. `with_controls` are those of tasks and conflicts."""
+    """Render an item's text as clean HTML. `with_controls` adds the buttons of tasks and conflicts."""
     if (source_text := item.text) is None or source_text.strip() == item.title:
         return FormattedText()
     items, task_mark = face.library.items, face.task_mark if with_controls and can_edit_by_click(item) else ""
@@ -133,7 +133,7 @@ def _as_formatted_text(rendering: Rendering) -> FormattedText:
 
 
 def _rendering_inputs(item: ItemDetail) -> Hashable:
-    """Return all of an item that its HTML depends on, by itself or embedded."""
+    """Return all parts of an item that its HTML depends on, whether it is shown alone or embedded."""
     return (
         item.text,
         item.title,
@@ -150,6 +150,7 @@ def _hash_inputs(inputs: Hashable) -> bytes:
 
 
 async def _has_same_embeds(face: Face, rendering: Rendering) -> bool:
+    """Tell whether the notes that a cached rendering embeds are unchanged."""
     for note, digest in rendering.embedded.items():
         try:
             if digest != _hash_inputs(
@@ -162,7 +163,7 @@ async def _has_same_embeds(face: Face, rendering: Rendering) -> bool:
 
 
 async def format_changes(face: Face, before: ItemDetail, after: ItemDetail) -> Markup | None:
-    """Show a text with all that was added and taken out since another. None if both look the same.
+    """Render the text `after` with its changes since `before` marked. Return None if both look the same.
 
     `Items.show_versions` describes any version, or the merged text that a reader saw.
     """

@@ -1,4 +1,4 @@
-"""Texts and comments with their links, their missing pages and the notes that they embed."""
+"""Resolution of the links in texts and comments, also of links to missing pages and of embedded notes."""
 
 from __future__ import annotations
 
@@ -28,18 +28,21 @@ from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
-"""For all embedded notes of a text. Later ones stay links."""
+"""The time limits to fetch and to render all embedded notes of a text. Later notes stay links."""
 _COMMENT_LINK = re.compile(
     r"!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
 )
-"""Other tags match too, so that nothing within them is taken for a link."""
+"""A link in a comment. Other tags match too, so that nothing within them is taken for a link."""
 _WITHIN_LINK = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
 _LINK_BREAKER = "\ufdd0"
 """A noncharacter that breaks up the links in a comment's code while the others are made."""
 _IMG_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
-"""The cleaner takes the source from a picture that is no item. It escapes the quotes in attributes."""
+"""A picture whose source the cleaner has removed, because it is no item.
+
+The cleaner escapes the quotes in attributes.
+"""
 _ALT_ATTRIBUTE = re.compile(r' alt="([^"]*)"')
 _TEXT_STATE_NOTES = {
     TextState.UNREACHABLE: "Its text has not arrived yet.",
@@ -63,7 +66,7 @@ async def _complete_titles(request: web.Request) -> web.StreamResponse:
 
 
 def new_page_addresses(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
-    """Give each link to a missing page the address of an editor that makes it, or "" if none can."""
+    """Map each link to a missing page to the address of an editor that creates it, or to "" if none can."""
     addresses = {}
     for href in missing:
         parent, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
@@ -78,21 +81,24 @@ def links_of_item(item: ItemDetail) -> Links:
 
 
 def links_cache_key(item: ItemDetail) -> Hashable:
-    """Return all that `links_of_item` depends on."""
+    """Return a cache key of everything that `links_of_item` depends on."""
     missing = _offer_missing_pages(item, item.missing_links)
     linked = tuple((target.id, target.title, target.media_type) for target in item.linked)
     return item.item, linked, tuple(item.targets.items()), tuple(missing.items())
 
 
 def _offer_missing_pages(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
-    """Offer missing pages only to a reader whose page the link would then mean."""
+    """Return the addresses that create an item's missing pages.
+
+    They are "" for a reader whose new page would not become the link's target.
+    """
     if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
         return dict.fromkeys(missing, "")
     return new_page_addresses(missing, item.audience, item.folder)
 
 
 def clean_html(markup: str, links: Links, resolve_link: LinkResolver | None = None) -> Markup:
-    """Clean HTML, resolve its links, and put words in place of missing pictures; blocking."""
+    """Sanitise HTML, resolve its links, and replace missing pictures by a note. This blocks."""
     safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url))
     return Markup(_IMG_WITHOUT_SOURCE.sub(_picture_placeholder, safe_html))  # noqa: S704 - the new parts are escaped
 
@@ -106,7 +112,7 @@ def _picture_placeholder(picture: re.Match[str]) -> str:
 async def render_raw_html(
     face: Face, item: ItemDetail, media_type: str | None, *, task_mark: str = ""
 ) -> str:
-    """Render an item's text as HTML that is not clean yet, and keep that."""
+    """Render an item's text as HTML that is not sanitised yet, and cache the result."""
     text, memo = item.text or "", face.library.items.memo
     slot = memo.slot(("markup", text, item.title, task_mark))
     return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=slot)
@@ -117,7 +123,7 @@ async def load_embeds(
 ) -> RenderedText:
     """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
 
-    The list `notes` gets the notes that were read, and None for each that a later try may show better.
+    Each loaded note is appended to `notes`, or None in its place if a later try may render it better.
     """
     loop = asyncio.get_running_loop()
     deadline, loaded_notes = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
@@ -157,7 +163,7 @@ def _break_links_in_code(text: str) -> str:
 
 
 class CommentLinks:
-    """Filter for the paragraphs of an item's comments, which are escaped already."""
+    """Template filter that turns the links in an item's comments into HTML. It takes escaped paragraphs."""
 
     def __init__(self, links: dict[str, Links], texts: dict[str, str]) -> None:
         self._links, self._texts = links, texts
@@ -182,7 +188,7 @@ class CommentLinks:
         return cls(links, await asyncio.to_thread(prepare_texts) if links else {})
 
     def split_paragraphs(self, text: str, comment_id: str) -> list[str]:
-        """Divide a comment's text. Each part must then pass this filter."""
+        """Split a comment's text into paragraphs. Each must then pass through this filter."""
         return self._texts.get(comment_id, text).split("\n\n")
 
     def __call__(self, paragraph: Markup, comment_id: str) -> Markup:

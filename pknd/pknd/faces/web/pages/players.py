@@ -1,4 +1,4 @@
-"""Additions to a rendered text that has a recording: links for its times, and previews of its films."""
+"""Additions to a rendered text that has a recording: links for its timestamps, and previews of its videos."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from pkn_protocol.control.items import ItemDetail
 from pknd.faces.web.face import Face
 
 _MAX_PREVIEWS = 20
-"""Each costs the browser a decoder and some requests."""
+"""The most players with a preview in one text. Each costs the browser a decoder and some requests."""
 _PLAYER = re.compile(r'<(?:audio|video) [^<>]*?src="/items/(bafyrei[a-z2-7]{52})/content"[^<>]*>')
 _TAG = re.compile(r"""(<(?>[^<>"]|"[^"]*")*+>)""")
 _NO_LINK_TAG = re.compile(r"<(/?)(?:a|code|pre|math|button|summary|audio|video)[ >]")
-"""Elements in which a time is no link."""
+"""The tags of elements in which a timestamp does not become a link."""
 _TIME = re.compile(
     r"(?<![\w:.,/#])(?:(\d{1,2}):(?=\d\d:))?(\d{1,3}):([0-5]\d)"
     r"(?!\w|[:.]\d| ?(?:[ap]\.?m\b|uhr\b|utc\b|gmt\b))",
@@ -25,7 +25,10 @@ _TIME = re.compile(
 
 
 async def enhance_players(face: Face, item: ItemDetail, text: Markup | None) -> Markup | None:
-    """Adapt clean HTML. The renderings are cached without this, since a file may arrive at any time."""
+    """Add previews to the players in clean HTML, and link its timestamps if it has one recording.
+
+    The renderings are cached without this, since a file may arrive at any time.
+    """
     embedded_ids = _PLAYER.findall(text or "")
     if text is None or not (embedded_ids or item.recordings):
         return text
@@ -41,7 +44,7 @@ async def enhance_players(face: Face, item: ItemDetail, text: Markup | None) -> 
                 if duration_ms
                 else player[0]
             )
-        # WebKit draws no picture until the film has moved.
+        # WebKit draws no picture until the video's position has moved.
         source_end = '/content#t=0.001"' if player[0].startswith("<video") else '/content"'
         return player[0].replace('preload="none"', 'preload="metadata"').replace('/content"', source_end)
 

@@ -35,11 +35,11 @@ from pknd.library.live.service import Writer
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
 _INLINE_MEDIA_TYPES = ("audio/", "video/", "application/pdf", "application/ogg")
-"""Other contents that open in the browser; everything else is saved."""
+"""The media types, besides pictures, that open in the browser. Everything else is downloaded."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
-"""A picture that is opened by itself may hold a script (SVG): it does not run."""
+"""The policy that keeps a script in an SVG picture from running when the picture is opened by itself."""
 _PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
-"""WebKit applies it to its own viewer too, which is a small box without its styles."""
+"""The policy for PDFs. WebKit applies it to its own viewer too, which is a small box without its styles."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -158,7 +158,7 @@ async def _unmerged_versions(face: Face, item: ItemDetail, ref: str) -> list[Ver
 
 
 async def _show_backlinks(request: web.Request) -> web.StreamResponse:
-    """List the pages that link to one."""
+    """List the pages that link to an item."""
     face, page = request.app[FACE], requested_page(request)
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
     paging = Paging(page, item.backlink_count)
@@ -166,7 +166,11 @@ async def _show_backlinks(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_similar(request: web.Request) -> web.StreamResponse:
-    """List similar pages. The search costs more than the whole view, which asks for `part` afterwards."""
+    """List similar pages.
+
+    The search costs more than the item's whole view, so that view fetches the list afterwards, with `part` in
+    the query.
+    """
     face, ref = request.app[FACE], request.match_info["item"]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=True)
     if "part" not in request.query:
@@ -192,7 +196,7 @@ def _other_writers(face: Face, item: ItemDetail) -> list[Writer]:
 
 
 def _view_digests(item: ItemDetail) -> tuple[str, str, str]:
-    """Digest the links, the comments and the rest of what a view shows."""
+    """Return three digests of an item's view: of its links, of its comments, and of the rest."""
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
         digest((item.comments, item.comment_count, item.verdicts, item.sign_offs, item.conversation)),
@@ -215,7 +219,7 @@ async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
 
 
 async def _send_item_content(request: web.Request) -> web.StreamResponse:
-    """The bytes of a content. What a browser could run is saved instead of shown."""
+    """Send an item's content. Types that a browser could run are downloaded instead of shown."""
     first, last = read_byte_range(request)
     content = await request.app[FACE].library.items.payload(
         request.match_info["item"],
@@ -232,7 +236,7 @@ async def _send_item_content(request: web.Request) -> web.StreamResponse:
 
 
 async def _send_thumbnail(request: web.Request) -> web.StreamResponse:
-    """A small picture for lists, or the cover of a recording."""
+    """Send a thumbnail for lists, or the cover of a recording."""
     thumbnail = await request.app[FACE].library.items.thumbnail(request.match_info["item"])
     if thumbnail is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")

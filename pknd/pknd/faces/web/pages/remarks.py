@@ -1,4 +1,4 @@
-"""Forms below an item: comments, verdicts, ratings, tags and sharing."""
+"""Handlers of the forms below an item: comments, verdicts, ratings, tags and sharing."""
 
 from __future__ import annotations
 
@@ -38,10 +38,11 @@ def routes() -> list[web.RouteDef]:
 
 
 FormAction = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
+"""A function that applies a form to an item. It returns the query or fragment of the address to go to."""
 
 
 def _item_form_handler(action: FormAction) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
-    """Make a handler that applies a form about an item, and returns to that part of the item's view."""
+    """Build a handler that applies a form to an item, and redirects to that part of the item's view."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
         face, ref = request.app[FACE], request.match_info["item"]
@@ -90,7 +91,7 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
 
 
 async def _post_comment_as_json(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:
-    """Answer an editor, which stays open and keeps the words of a refused comment."""
+    """Write a comment for an editor, and answer in JSON. The editor stays open, and keeps refused words."""
     try:
         _, warnings = await _write_comment(face, ref, fields)
     except DomainError as error:
@@ -158,7 +159,10 @@ async def _share_item(request: web.Request) -> web.StreamResponse:
 
 
 def _show_write_conflict(request: web.Request, error: WriteConflict, text: str) -> web.StreamResponse:
-    """Give back the words of a refused share or verdict. They are no comment, so no button sends them."""
+    """Show the text of a refused share or verdict, so that it is not lost.
+
+    The text is no comment, so the view has no button that sends it.
+    """
     if not text:
         raise error
     ref = request.match_info["item"]

@@ -137,7 +137,10 @@ async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
 async def _apply_if_confirmed(
     face: Face, ref: str, readers_request: ReadersRequest, fields: Mapping[str, Any]
 ) -> tuple[ReadersChanged, bool]:
-    """Plan a change, and carry it out if the form has the user's yes. Also tell whether it had."""
+    """Plan a change of readers, and apply it if the form confirms that plan.
+
+    Return the plan or the result, and whether the change was applied.
+    """
     change_readers = face.library.audience_changer.change
     planned = await change_readers(ref, replace(readers_request, dry_run=True, others=True))
     # The yes is for the plan that was shown. A comment or a member may have come since.

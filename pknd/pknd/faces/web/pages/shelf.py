@@ -1,4 +1,4 @@
-"""Favourites, pins, the mark of a template, and the view of recently viewed pages."""
+"""Views that mark an item as a favourite, a pin or a template, and the list of recently viewed pages."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ async def _show_recently_viewed(request: web.Request) -> web.StreamResponse:
 
 
 async def _set_mark(request: web.Request) -> web.StreamResponse:
+    """Set or remove an item's pin, template mark or favourite star. The path says which."""
     face, ref = request.app[FACE], request.match_info["item"]
     fields, messages = await face.read_form(request), []
     is_marked = form_field(fields, "wanted") == "yes"

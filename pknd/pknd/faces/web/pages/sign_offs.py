@@ -1,4 +1,4 @@
-"""Views and forms of sign-offs: asking, signing, approving, the record and its exports."""
+"""Views and forms of sign-offs: asking to read, signing, approving, and listing or exporting signatures."""
 
 from __future__ import annotations
 
@@ -63,6 +63,7 @@ def _today(request: web.Request) -> date:
 
 
 async def _show_record(request: web.Request) -> web.StreamResponse:
+    """Show who has signed an item, and who still has to."""
     record = await request.app[FACE].library.sign_offs.report(
         request.match_info["item"], _read_request_choice(request)
     )
@@ -175,6 +176,10 @@ async def _ask_to_read(request: web.Request) -> web.StreamResponse:
 
 
 async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -> web.StreamResponse:
+    """Sign or approve the shown text.
+
+    If the text changed while the user was reading, sign nothing, and show the changes or a warning.
+    """
     face = request.app[FACE]
     fields = await face.read_form(request)
     shown_versions, opened_versions = (tuple(form_field(fields, name).split()) for name in ("base", "began"))

@@ -15,7 +15,7 @@ from pknd.faces.web.common.large_files import read_uploaded_file
 from pknd.faces.web.face import FACE, Face
 
 _MAX_SHOWN_BYTES = 2 * 1024 * 1024
-"""Of a signed text. A longer one would stall the tab."""
+"""Largest signed text that the page shows. A longer one would stall the tab."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -62,7 +62,7 @@ async def _check_upload(request: web.Request) -> CheckedProof:
 
 
 async def _describe_known_person(face: Face, key: str) -> str | None:
-    """Name the user, a friend or a colleague by their key, whatever name the file gives."""
+    """Describe the user, a friend or a colleague by their key, ignoring the name in the file."""
     known_people = await face.known_people()
     if (person := known_people[key]) is None or person.trust is Trust.BLOCKED:
         return None

@@ -21,9 +21,9 @@ from pknd.library.remarks.quotes import to_record_quote, with_quote_state
 
 @value_class
 class ThreadedComment:
-    """A comment in its thread, whose first comment is `thread_id`.
+    """A comment with its position in a thread.
 
-    `addressee` is the person whom it answers.
+    `thread_id` is the id of the thread's first comment. `addressee` is the person whom the comment answers.
     """
 
     comment: Comment
@@ -35,7 +35,11 @@ class ThreadedComment:
 
 @value_class
 class Threads:
-    """`folded` and `resolved` are shown when asked for. `text_parts` has HTML, and keys of `in_margin`."""
+    """An item's comments, grouped by where the page shows them.
+
+    `folded` and `resolved` appear only on request. `text_parts` has the pieces of the item's HTML, and
+    between them keys of `in_margin`.
+    """
 
     shown: tuple[ThreadedComment, ...]
     folded: tuple[ThreadedComment, ...]
@@ -47,7 +51,10 @@ class Threads:
 async def build_threads(
     face: Face, item: ItemDetail, known_people: KnownPeople, html: Markup | None
 ) -> Threads:
-    """Order comments: the threads of near people first, and answers below what they answer."""
+    """Group an item's comments for display.
+
+    The threads of near people come first, and each answer follows the comment that it answers.
+    """
     quotes = face.library.remarks.quotes
     if html is None:
         item = await quotes.locate_quotes(item)

@@ -1,4 +1,4 @@
-"""Deleting: the trash of a circle, retractions, and an admin's erasures."""
+"""Views for deleting: the trash of a circle, retractions, and an admin's erasures."""
 
 from __future__ import annotations
 
@@ -47,7 +47,10 @@ async def _show_trash(request: web.Request) -> web.StreamResponse:
 
 
 async def _delete_item(request: web.Request) -> web.StreamResponse:
-    """Put a circle's item into the trash. Retract any other item, or a comment on the item `parent_ref`."""
+    """Move a circle's item to the trash, or retract any other item or a comment.
+
+    For a comment, the form's field `parent_ref` names the item that it belongs to.
+    """
     face, ref = request.app[FACE], request.match_info["item"]
     fields, items = await face.read_form(request), face.library.items
     if form_field(fields, "sure") != "yes":
@@ -74,14 +77,17 @@ async def _delete_item(request: web.Request) -> web.StreamResponse:
 
 
 async def _erase_item(request: web.Request) -> web.StreamResponse:
-    """Show the plan for an item, a version or a comment. Its form carries it out."""
+    """Show the plan for erasing an item, a version or a comment, and erase it once confirmed."""
     retraction = RetractRequest((request.match_info["item"],), others=True)
     fields = await request.app[FACE].read_form(request) if request.method == "POST" else {}
     return await _preview_or_erase(request, retraction, confirmation=form_field(fields, "sure"))
 
 
 async def _erase_folder(request: web.Request) -> web.StreamResponse:
-    """Show the plan for a folder in the trash. Its form carries it out, unless the pages have changed."""
+    """Show the plan for erasing a trashed folder, and erase it once confirmed.
+
+    The confirmation does not count if the folder's pages have changed meanwhile.
+    """
     face = request.app[FACE]
     fields = await face.read_form(request) if request.method == "POST" else {}
     folder, items = await face.library.collections.folders.find_trashed(request.query.get("key", ""))
@@ -95,7 +101,7 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
 
 
 async def _erase_words(request: web.Request) -> web.StreamResponse:
-    """Ask for the words, show where they are, and erase them. They never stand in an address."""
+    """Ask for words to erase, show where they occur, and erase them. They never appear in a URL."""
     face, circle = request.app[FACE], request.query.get("circle", "")
     if request.method != "POST":
         return face.render(request, "erase.html", circle=circle, plan=None, words="")

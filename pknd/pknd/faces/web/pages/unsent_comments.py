@@ -1,4 +1,7 @@
-"""Unsent comments follow an erasure as drafts do. Their tab keeps them (static/workplace/typed.js)."""
+"""Removal of erased words from unsent comments, as from drafts.
+
+The browser tab stores such a comment (static/workplace/typed.js).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _current_origin(face: Face, ref: str, start: str) -> str:
-    """Describe the page's text, unless it has lost words since `start`."""
+    """Encode the page's current text as a draft's base, or return `start` if it has lost words since."""
     with suppress(DomainError, ValueError):
         current = await encode_draft_base(
             face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
@@ -40,9 +43,11 @@ async def _current_origin(face: Face, ref: str, start: str) -> str:
 
 
 async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> web.StreamResponse:
-    """Take out of a text what its page has lost since `start`, and what the user has erased `since` then.
+    """Remove erased words from an unsent comment, and return the result as JSON.
 
-    The tab gets a start without the page's text. That stays in `origins`, and so reaches no disk.
+    These are the words that its page has lost since the base `start`, and those that the user has erased
+    after the time `since`. The tab gets a base without the page's text. That text stays in `origins`, and so
+    reaches no disk.
     """
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.read_form(request)

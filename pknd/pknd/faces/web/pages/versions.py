@@ -1,4 +1,4 @@
-"""Views of versions: what changed, joining two versions, and bringing one back."""
+"""Views of an item's versions: history, comparison, merging and restoring."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def may_edit(item: ItemDetail) -> bool:
 
 
 async def mark_as_read(request: web.Request, item: ItemDetail) -> bool:
-    """Note that the user reads an item's current text. Return whether it has changed since the last time."""
+    """Record that the user reads an item's current text. Return whether it changed since the last time."""
     if not is_seen_by_user(request) or item.id not in item.heads or item.text is None:
         return False
     return await request.app[FACE].library.items.read_marks.record_reading(item.item, item.shown)
@@ -82,9 +82,9 @@ async def _show_history(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_changes(request: web.Request) -> web.StreamResponse:
-    """Compare two versions. Without any, compare the text with the one that the user read before it.
+    """Compare two versions, by default the current text and the one that the user last read.
 
-    An entry of the inbox gives `since`, the number of the version for a user who has read none here.
+    A link from the inbox has `since`. It numbers the version to compare with if the user has read none here.
     """
     face, ref = request.app[FACE], request.match_info["item"]
     items, editing = face.library.items, face.library.editing
@@ -94,7 +94,7 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
     item = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
     read_version = None
     if not (from_ref or to_ref) and item.id in item.heads:
-        # The version that was read may have been erased. Then the last step is shown.
+        # The last read version may have been erased. Then the latest change is shown.
         with contextlib.suppress(DomainError):
             last_read = await items.read_marks.previously_read(item.item, item.shown)
             if not last_read and (since := query_number(request.query, "since")):
@@ -149,7 +149,7 @@ async def _drop_old_versions(request: web.Request) -> web.StreamResponse:
 
 
 async def _go_to_conflicts(request: web.Request) -> web.StreamResponse:
-    """Lead to the item, whose view has its conflicts and the versions beside its text."""
+    """Redirect to the item's view, which shows its conflicts and unmerged versions."""
     item = await request.app[FACE].library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
     return redirect_to(f"/items/{item.item}#wordings")
 
@@ -211,7 +211,7 @@ async def _show_conflicts(
 
 
 async def _merge_from_editor(request: web.Request, other_refs: tuple[str, ...]) -> web.StreamResponse:
-    """Join versions by a text from the editor."""
+    """Merge versions into the text that the user wrote in the editor."""
     face, ref = request.app[FACE], request.match_info["item"]
     item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
 

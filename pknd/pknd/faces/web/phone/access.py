@@ -1,4 +1,4 @@
-"""The listener for phones. It is open only while a browser is paired or a code is good."""
+"""The HTTPS listener for phones. It is open only while a browser is paired or a pairing code is valid."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _ALL_INTERFACES = "0.0.0.0"  # noqa: S104 - a laptop's address changes while the
 
 
 class PhoneAccess:
-    """Pairing, listing and removing of browsers. `make_app` makes the server's application."""
+    """Service that pairs, lists and removes phones' browsers, and runs the listener for them."""
 
     def __init__(
         self, env: Environment, config: ConfigFile, make_app: Callable[[], Awaitable[web.Application]]
@@ -54,11 +54,11 @@ class PhoneAccess:
 
     @property
     def pairing(self) -> Pairing | None:
-        """The code that is still good."""
+        """The pairing in progress, or None if no code is valid."""
         return self._pairing if self.paired.has_code else None
 
     async def resume(self) -> None:
-        """Serve the browsers that were paired earlier. A failure is an alert, and the daemon starts."""
+        """Serve the browsers that were paired earlier. A failure only causes an alert."""
         async with self._lock:
             if self.paired.phones and self._runner is None:
                 try:
@@ -72,7 +72,7 @@ class PhoneAccess:
         return [Alert("phones", f"your phones are cut off: {self._problem}", "pair them again in Settings")]
 
     async def pair(self) -> Pairing:
-        """Make a code for one browser, in place of any earlier code.
+        """Make a pairing code for one browser, in place of any earlier code.
 
         Raises:
             DomainError: this machine is in no network, or no port can be had.
@@ -106,7 +106,7 @@ class PhoneAccess:
             return self._pairing
 
     async def cancel_pairing(self) -> None:
-        """End the code."""
+        """Invalidate the pairing code, and close the listener if no browser is paired."""
         self.paired.invalidate_code()
         await self._close_if_unused()
 
@@ -129,7 +129,7 @@ class PhoneAccess:
             await self.unpair(phone.number)
 
     async def stop(self) -> None:
-        """Close the listener; paired browsers stay so."""
+        """Close the listener. Browsers stay paired."""
         if self._expiry_timer is not None:
             self._expiry_timer.cancel()
         await self._tasks.stop()
@@ -179,9 +179,9 @@ def _choose_listen_host(listen_host: str | None) -> str:
 
 
 def _own_addresses() -> list[str]:
-    """List this machine's IPv4 addresses; blocking.
+    """List this machine's IPv4 addresses. This blocks.
 
-    The one towards the router is first: others are mostly of virtual machines.
+    The address on the default route comes first, because the others mostly belong to virtual machines.
     """
     route = default_route()
     hosts = [
@@ -193,9 +193,9 @@ def _own_addresses() -> list[str]:
 
 
 def is_on_local_network(host: str) -> bool:
-    """Tell whether an address is in a network of this machine; blocking.
+    """Tell whether an address is in one of this machine's networks. This blocks.
 
-    Those of universities are often public.
+    Such a network need not be private: those of universities often have public addresses.
     """
     return any(ip_address(host) in interface.network for interface in _interfaces())
 

@@ -1,4 +1,4 @@
-"""The self-signed certificate for phones. A browser remembers the user's consent by it, so it is kept."""
+"""The self-signed certificate for phones. It is reused, since a browser ties the user's consent to it."""
 
 from __future__ import annotations
 
@@ -23,15 +23,16 @@ from pknd.base.disk import replace_file
 _LIFETIME = timedelta(days=800)
 """iOS refuses more than 825 days."""
 _BACKDATING = timedelta(days=2)
-"""For a phone whose clock is behind."""
+"""Time by which the validity starts early, for a phone whose clock is behind."""
 _RENEWAL_MARGIN = timedelta(days=30)
 _MAX_NAMES = 32
 
 
 def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
-    """See that the file has a valid key and certificate for these hosts; return its SHA-256. Blocks.
+    """Make sure that the file has a valid key and certificate for the hosts, and return its SHA-256.
 
-    A new certificate keeps the earlier names, so that a laptop's way between two networks changes it once.
+    This blocks. A new certificate keeps the earlier names, so a laptop that moves between two networks
+    changes it only once.
     """
     now, names = datetime.fromtimestamp(now_ms / 1000, UTC), [_alternative_name(host) for host in hosts]
     if (stored := _read_certificate(path)) is not None:

@@ -1,7 +1,7 @@
-"""Paired browsers, and the code for the next one.
+"""The list of paired browsers, and the code for pairing the next one.
 
-They are in a file beside the keys, which no backup has. In the database, a restore or a repair would bring
-a removed browser back.
+The list is in a file beside the keys, which no backup includes. If it were in the database, a restore or a
+repair would bring a removed browser back.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 
 PAIRING_CODE_SECONDS = 300
-"""Time to find the phone, and to get past its warning."""
+"""Lifetime of a pairing code: time to find the phone, and to get past its warning."""
 _CODE_BYTES, _COOKIE_BYTES = 12, 32
 _LAST_SEEN_STEP_MS = 3600 * 1000
 _MAX_NAME_CHARS = 40
 
 
 class PairedBrowsers:
-    """The browsers by the digests of their cookies. `port` is where they were served, or 0."""
+    """The paired browsers, by the digests of their cookies. `port` is where they were served, or 0."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
@@ -63,7 +63,7 @@ class PairedBrowsers:
         return self._env.now() < self._expires
 
     def new_code(self) -> tuple[str, int]:
-        """Replace the code; return it, and when it expires."""
+        """Replace the pairing code. Return the new code and its expiry time."""
         self._code = self._env.random_bytes(_CODE_BYTES).hex()
         self._expires = self._env.now() + PAIRING_CODE_SECONDS * 1000
         return self._code, self._expires
@@ -75,7 +75,7 @@ class PairedBrowsers:
         return self.has_code and hmac.compare_digest(_digest(code), _digest(self._code))
 
     async def pair(self, code: str, name: str, address: str) -> str | None:
-        """Use the code up, and return the new browser's cookie; None if the code is not good."""
+        """Redeem a pairing code, and return the new browser's cookie, or None if the code is invalid."""
         async with self._lock:
             if not self.is_valid_code(code):
                 return None
@@ -88,7 +88,7 @@ class PairedBrowsers:
         return cookie
 
     async def authenticate(self, cookie: str) -> bool:
-        """Tell whether a cookie is that of a paired browser, and note the visit."""
+        """Tell whether a cookie belongs to a paired browser, and record the visit."""
         key, now = _digest(cookie), self._env.now()
         async with self._lock:
             phone = self._phones.get(key)

@@ -20,7 +20,7 @@ _PHONE_MODELS = ("iPhone", "iPad", "Android")
 
 
 def phone_application(face: Face, acts: Mutations) -> web.Application:
-    """Make the application with the allowed views. It lacks the handlers of all others."""
+    """Make the web application for phones. Routes that are not allowed get a handler that refuses."""
     routes = [
         route
         if (route.method, route.path) in ALLOWED_ROUTES
@@ -39,7 +39,7 @@ def phone_application(face: Face, acts: Mutations) -> web.Application:
 
 @web.middleware
 async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Admit only our own requests from a paired browser. No header of a proxy gives any right."""
+    """Admit only same-origin requests from a paired browser. No header of a proxy gives any right."""
     face, transport = request.app[FACE], request.transport
     if transport is None:
         raise ConnectionResetError("the browser went away")
@@ -77,7 +77,7 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 async def _show_pairing_form(request: web.Request) -> web.StreamResponse:
-    """Show the button that pairs. Scanners fetch an address for a preview, so this uses nothing up."""
+    """Show the pairing button. The code stays valid, because QR scanners fetch a URL for a preview."""
     face = request.app[FACE]
     if not face.phones.paired.is_valid_code(request.match_info["code"]):
         return await _answer_invalid_code(request)
@@ -104,7 +104,7 @@ async def _pair_browser(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer_invalid_code(request: web.Request) -> web.Response:
-    """Answer a code that is not good. The browser that used it may have it in its history."""
+    """Answer an invalid pairing code. A paired browser, which may have it in its history, goes home."""
     face = request.app[FACE]
     is_paired = await face.phones.paired.authenticate(request.cookies.get(_cookie_name(face), ""))
     return redirect_to("/") if is_paired else _render_unpaired(request)

@@ -1,4 +1,4 @@
-"""The parts that the view of a question, or of an answer's note, has beyond those of any item."""
+"""Extra template context for the view of a question, or of a note that was sent as an answer."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from pknd.faces.web.face import Face
 from pknd.faces.web.pages.formatted import format_item_text
 
 _MAX_NOTES = 10
-"""Notes whose text stands in one view. Further ones are links."""
+"""Most notes whose text one view shows. Further notes are links."""
 _FETCH_SECONDS = 2.0
 _LONG_NOTE_CHARS = 1_500
 
 
 @value_class
 class NoteText:
-    """The note within an answer. A long one is shown in part."""
+    """The rendered text of a note that was sent as an answer. A long note is shown in part."""
 
     html: Markup | None
     is_long: bool
@@ -32,14 +32,18 @@ class NoteText:
 
 @value_class
 class QuestionContext:
-    """`notes` go by their item. `referrals` pass the question on for the user."""
+    """The extra data that a question's view shows.
+
+    `notes` has the answers' notes by item id. `referrals` are the items that pass the question on for the
+    user.
+    """
 
     notes: dict[str, NoteText]
     referrals: tuple[ItemDetail, ...] = ()
     solved: tuple[ItemSummary, ...] = ()
-    """Similar questions that are solved, while this one waits."""
+    """Similar questions that are solved, listed while this question waits for an answer."""
     lost_notes: tuple[str, ...] = ()
-    """A sentence for each note that would be deleted with it."""
+    """A warning for each note that would be deleted with the question."""
 
 
 async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext:

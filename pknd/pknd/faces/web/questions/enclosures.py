@@ -1,4 +1,4 @@
-"""The choice and the preview of an answer with a note, and the question before an introduction."""
+"""Views for answering with a note (choice and preview), and for confirming an introduction."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _choose_note(request: web.Request) -> web.StreamResponse:
-    """Preview the chosen note, or list the user's notes that have some words."""
+    """Preview the chosen note, or list the user's notes that match the query."""
     face, query = request.app[FACE], request.query.get("q", "").strip()
     if note := request.query.get("note", "").strip():
         return await _show_preview(request, PreviewRequest(note))
@@ -44,7 +44,10 @@ async def _choose_note(request: web.Request) -> web.StreamResponse:
 
 
 async def _find_sendable_notes(face: Face, typed: str) -> Sequence[ItemSummary | ItemDetail]:
-    """Find notes that the user could send. The last word may be unfinished, and no word lists the newest."""
+    """Find notes that the user could send.
+
+    The last word of the query may be unfinished. An empty query lists the newest notes.
+    """
     candidates: Sequence[ItemSummary]
     if link := ITEM_LINK.fullmatch(typed):
         return [await face.library.items.show(without_address(link[0]), fetch=False, timeout_s=0)]
@@ -80,7 +83,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
             request, PreviewRequest(text=text, section=section or None), answer_text, problem
         )
     except DomainError as error:
-        # The user's cuts and words outlast a refusal.
+        # Show the user's edited copy and answer again, so that a refusal loses neither.
         return face.render(
             request,
             "questions/enclose.html",

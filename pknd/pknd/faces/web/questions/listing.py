@@ -1,4 +1,4 @@
-"""The list of questions, and the acts that take one off it."""
+"""The list of questions, and the actions that close, reopen or skip one."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def needs_user(question: Question) -> bool:
 
 
 async def questions_digest(face: Face) -> str:
-    """Digest the waiting questions, without the searches for their hints."""
+    """Return a digest of the waiting questions, without running the searches for their hints."""
     return digest(await face.finding.questions.list_waiting())
 
 

@@ -18,7 +18,7 @@ def routes() -> list[web.RouteDef]:
 
 
 async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int | None:
-    """Return the size of the model if this page offers it."""
+    """Return the download size of the search model if this question's page offers it, or else None."""
     is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
     if not is_waiting or ON_PHONE in request.app:
         return None

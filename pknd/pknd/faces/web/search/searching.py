@@ -46,7 +46,7 @@ _MAX_PICTURES = 3
 _MAX_FOLDERS = 200
 _SearchFunction = Callable[[QueryRequest], Awaitable[QueryResult]]
 _PEOPLE_CACHE_MS = 60_000
-"""While somebody types, who is near may be as old as that."""
+"""Greatest age of the cached list of known people while the user types."""
 _MAX_COMMON_TAGS, _MAX_TAGS = 8, 2_000
 _MAX_LISTED_ITEMS = 30
 _DAY_MS = 24 * 3600 * 1000
@@ -65,7 +65,7 @@ def routes() -> list[web.RouteDef]:
 
 @value_class
 class _SearchParams:
-    """A search as its address has it."""
+    """The parameters of a search, as read from its URL."""
 
     words: str
     author: str | None
@@ -101,7 +101,7 @@ class _SearchParams:
         return None if self.since is None else now - _PERIOD_DAYS[self.since] * _DAY_MS
 
     def address(self, **changes: str | None) -> str:
-        """The address of the same search with something changed; None leaves a part out."""
+        """Return the URL of this search with some parameters changed. None removes a parameter."""
         current = {
             "q": self.words,
             "team": self.team,
@@ -123,7 +123,7 @@ class _SearchParams:
         )
 
     def address_with(self, suggestion: Suggestion) -> str:
-        """The address of the same search with a suggested word."""
+        """Return the URL of this search with a word replaced by its suggested spelling."""
         pattern = re.compile(rf"\b{re.escape(suggestion.word)}\b", re.IGNORECASE)
         return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
 
@@ -255,7 +255,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
 
 
 async def _save_search(request: web.Request) -> web.StreamResponse:
-    """Keep a search: what comes and matches is news from then on."""
+    """Save a search, so that matching items count as news from now on."""
     face = request.app[FACE]
     fields = await face.read_form(request)
     params = _parse_params(
@@ -299,7 +299,7 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
 
 
 async def _set_team_searches(request: web.Request) -> web.StreamResponse:
-    """Choose whether searches go to a team, from its people or from the offer beside a result."""
+    """Set whether searches go to a team. The form is on its people's page, and beside search results."""
     face = request.app[FACE]
     fields = await face.read_form(request)
     team = await face.social.circles.set_searches(
@@ -318,7 +318,10 @@ async def _remove_saved_search(request: web.Request) -> web.StreamResponse:
 
 
 def _choose_ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
-    """A browser gets the order by words first, and its script then asks for the order by meaning."""
+    """Choose when to order the hits by meaning.
+
+    A browser gets the order by words first, and its script then asks for the order by meaning.
+    """
     if "order" in request.query:
         return RerankTiming.RESUME
     return RerankTiming.LATER if is_browser or "wait" in request.query else RerankTiming.NOW
@@ -327,7 +330,7 @@ def _choose_ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
 async def _search_with_prefix(
     face: Face, run_query: _SearchFunction, query_request: QueryRequest, *, typed: str, is_live: bool
 ) -> QueryResult:
-    """Search. The last word counts as a beginning while the user types, and if nothing else is found."""
+    """Search, and treat the last word as a prefix while the user types or if nothing else is found."""
     if query_request.as_typed or not may_end_mid_word(typed):
         return await run_query(query_request)
     prefix_request = replace(
@@ -384,7 +387,10 @@ async def _limit_pictures(
 
 
 def _without_episode_files(items: Sequence[ItemSummary]) -> list[ItemSummary]:
-    """Leave out an episode's files beside its entry, unless their own words match. All open one page."""
+    """Leave out an episode's files if its feed entry is listed, unless their own words match.
+
+    The entry and its files all open the same page.
+    """
     entries = {(item.feed, item.title) for item in items if item.feed and item.kind != "file"}
     return [
         item
@@ -422,7 +428,7 @@ async def _run_query(face: Face, ordering: RerankTiming, query_request: QueryReq
 
 
 def _most_common_tags(tags: Iterable[str]) -> list[tuple[str, int]]:
-    """What the results have in common, the most frequent first: each narrows the search."""
+    """Count the results' most frequent tags, which the user can choose to narrow the search."""
     return Counter(tags).most_common(_MAX_COMMON_TAGS)
 
 

@@ -1,4 +1,4 @@
-"""Help while the user types: people to mention, and answers to a question. This machine alone is asked."""
+"""Suggestions while the user types: people to mention, and answers to a question. No peer is asked."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pknd.finding.search.unquoted_retry import final_result
 
 _MAX_HITS, _MAX_EXPERTS, _MAX_QUERY_WORDS = 4, 3, 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
-"""A question's signs are no operators of a query."""
+"""A word without punctuation, which a query would read as operators."""
 _MENTION = re.compile(r"@\S+")
 _UNFINISHED_WORD = re.compile(r"(?:^|\s)[^\W_]{3,}$")
 """A plain word at the very end: no filter, no word to leave out, no end of a phrase.
@@ -38,6 +38,7 @@ def plain_query(typed: str) -> str:
 
 
 def may_end_mid_word(typed: str) -> bool:
+    """Tell whether a text ends in a plain word that the user may not have finished typing."""
     return _UNFINISHED_WORD.search(typed) is not None
 
 

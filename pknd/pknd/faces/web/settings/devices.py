@@ -39,7 +39,7 @@ _WARNINGS = {
         "Changes from that computer that have not arrived here are deleted for your colleagues too.",
     ),
 }
-"""A heading and its advice, in place of the command's sentence."""
+"""For each warning, the heading and advice that the page shows in place of the command line's sentence."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -96,7 +96,10 @@ async def _rename_device(request: web.Request) -> web.StreamResponse:
 
 
 async def _remove_device(request: web.Request) -> web.StreamResponse:
-    """Ask what happened, show the plan, and carry it out once the form brings the plan's time."""
+    """Ask what happened to a device, show the removal plan, and carry it out.
+
+    The form confirms the plan by sending back its time.
+    """
     face, plan, failure = request.app[FACE], None, None
     fields = await face.read_form(request) if request.method == "POST" else None
     form_values = {name: form_field(fields or {}, name) for name in _REMOVAL_FIELDS}

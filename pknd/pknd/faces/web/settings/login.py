@@ -1,4 +1,4 @@
-"""Start at login. The command knows the system's service managers, so the daemon runs it."""
+"""Starting pkn at login. Only the `pkn` command knows the service managers, so the daemon runs it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _REMOVE_FAILED = "this computer did not let pkn turn off its start at login. The
 
 
 async def run_service_command(home: Path, action: Literal["show", "install", "remove"]) -> bool:
-    """Run an act of the command `service`, and return whether the service is installed.
+    """Run `pkn service` with an action, and return whether the service is installed.
 
     Raises:
         DomainError: the system has no service manager, or it refused.
@@ -36,7 +36,7 @@ async def run_service_command(home: Path, action: Literal["show", "install", "re
 
 
 async def try_install_service(home: Path) -> list[str]:
-    """Start at login from now on. A failure becomes a warning, since it must not hold up a newcomer."""
+    """Make pkn start at login. Return a failure as a warning, since it must not hold up a newcomer."""
     try:
         await run_service_command(home, "install")
     except DomainError as error:

@@ -1,4 +1,4 @@
-"""The view Settings, with the state of this machine and of those around it."""
+"""The Settings page, with the state of this machine and its peers."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ async def _show_settings(
         for peer in peers.peers
         if peer.trust is not Trust.BLOCKED
     ]
-    # What holds without a setting is told in words, which the form could not send back.
+    # These defaults are described in prose, which the form could not send back as a value.
     values = {
         setting.key: ""
         if setting.key in _BLANK_IF_DEFAULT and setting.source is SettingSource.DEFAULT
@@ -103,7 +103,7 @@ async def _show_settings(
 
 
 def _firewall_advice(peers: Peers) -> str:
-    """Say how to open an active firewall, unless somebody has come in through it; blocking."""
+    """Say how to open an active firewall, unless a peer has already connected through it. This blocks."""
     addresses = (address.rpartition(":") for address in peers.listen)
     ports = [int(port) for host, _, port in addresses if not is_loopback(host.strip("[]"))]
     if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
@@ -169,7 +169,7 @@ async def _dismiss_defaults(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
-    """Take the user's choice whether to name their friends, or note that they have read the default."""
+    """Save whether the user names their friends as leads, or record that they have read the default."""
     face = request.app[FACE]
     if choice := form_field(await face.read_form(request), "give"):
         await face.social.settings.set(GIVE_LEADS, choice)

@@ -1,6 +1,6 @@
 """The home that replaces the running one: from a backup, the recovery words, or another machine.
 
-It is made in a scratch folder while the daemon runs, so a failure changes nothing. Once it is whole the
+It is built in a scratch folder while the daemon runs, so a failure changes nothing. Once it is complete the
 daemon stops, and `pknd.main` puts it in place and runs again.
 """
 
@@ -42,20 +42,21 @@ _SPACE_HINT = "a restore needs free space of twice the backup's size"
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
-    """`source` is `backup`, `words` or `computer`.
+    """The user's request to replace the home.
 
-    `secret` has the words, the passphrase or the invitation.
+    `source` is `backup`, `words` or `computer`. `secret` has the recovery words, the passphrase or the
+    invitation.
     """
 
     source: str
     secret: str = field(repr=False)
     new_key: bool
     is_home_in_use: bool
-    """The running home was in use."""
+    """Whether the user has already used the running home."""
 
 
 class NextHome:
-    """One replacement at a time. An uploaded backup stays for further tries."""
+    """Builder of the replacement home, one at a time. An uploaded backup stays for further tries."""
 
     def __init__(self, env: Environment, stop_daemon: Callable[[], None]) -> None:
         self._env = env
@@ -66,11 +67,11 @@ class NextHome:
         self._joining_seeds: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
         self.progress: tuple[int, int, str] | None = None
-        """Done, total and stage, while the work runs."""
+        """The steps done, their total and the stage's name, or None if no restore is running."""
         self.failure: tuple[RestoreRequest, DomainError] | None = None
 
     async def receive_backup(self, chunks: AsyncIterator[bytes], size: int) -> None:
-        """Keep an uploaded backup. Raises DomainError."""
+        """Store an uploaded backup, and read its header. Raises DomainError."""
         # A full disk would also stop the running home from saving.
         if (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free < 2 * size:
             raise DomainError("system", "this computer's disk is too full", _SPACE_HINT)
@@ -90,7 +91,7 @@ class NextHome:
                 await _delete_folder(folder)
 
     def begin(self, restore: RestoreRequest) -> None:
-        """Begin the work, unless it runs already."""
+        """Start the restore in the background, unless one is running."""
         if self.progress is None:
             self.progress, self.failure = (0, 0, "checking"), None
             self._tasks.begin(self._replace_home(restore))
@@ -106,7 +107,7 @@ class NextHome:
         await self._drop_upload()
 
     async def report(self) -> dict[str, Any] | None:
-        """Tell how the running home came here, until the user has read that."""
+        """Return the report of the restore that made the running home, until the user has read it."""
         stored = await self._env.store.read(WEB_RESTORE_REPORT.get)
         return None if stored is None else dict(json.loads(stored))
 
@@ -223,7 +224,7 @@ NEXT_HOME = web.AppKey("next_home", NextHome)
 
 
 def _owner_seed(secret: str, backup: Header) -> bytes:
-    """Read the words that a new key needs, before the long unpacking."""
+    """Check the recovery words that a new key needs, and return their seed. This precedes the unpacking."""
     if len(secret.split()) <= RECOVERY_WORD_COUNT // 2:
         hint = "type them, or choose “This same computer” if no other has your pkn"
         raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
@@ -234,7 +235,7 @@ def _owner_seed(secret: str, backup: Header) -> bytes:
 
 
 async def _open_on_trial(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
-    """Open settings and database as a start does. Those of a newer pkn are thus refused in time."""
+    """Open the settings and database as a start does, so that those of a newer pkn are refused in time."""
     ConfigFile(home.config, {})
     store = Store.open(home.folder)
     try:

@@ -95,7 +95,7 @@ def _zip_export(folder: Path, summary: ExportSummary) -> Path:
 
 @asynccontextmanager
 async def _scratch_folder(face: Face) -> AsyncIterator[Path]:
-    """Make a folder in the home. By its name the store deletes it if the daemon is killed."""
+    """Make a temporary folder in the home. If the daemon is killed, the store deletes it by its prefix."""
     folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), face.home)
     try:
         yield Path(folder)

@@ -1,4 +1,4 @@
-"""Views for a person who has used pkn before."""
+"""Views that restore an earlier home: from a backup, the recovery words, or another machine."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ async def _show_state(request: web.Request) -> web.StreamResponse:
     if next_home.progress:
         return face.render(request, "welcome/progress.html", status=202, progress=next_home.progress)
     if next_home.failure:
-        # Shown once, because the form has mistyped words again.
+        # The failure is shown only once, because the form repeats the mistyped words.
         (last_attempt, error), next_home.failure = next_home.failure, None
         return await _render_form(request, last_attempt.source, last_attempt, error)
     if (report := await next_home.report()) is None:

@@ -1,4 +1,7 @@
-"""The first visit with its three ways. The form for joining serves later too."""
+"""The first visit, where the user joins a team, founds one, or writes notes.
+
+The form for joining also serves later.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
-"""A team without a front page keeps its newcomers waiting so long."""
+"""Longest wait for a team's front page after joining. A team without one always takes this long."""
 _DEBOUNCE_SECONDS = 0.1
 _UNREACHED_WARNING = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
 _FIELDS = ("name", "link", "team", "login", "sure")
@@ -135,7 +138,7 @@ async def _submit_form(request: web.Request) -> web.StreamResponse:
 
 
 async def _apply_choice(face: Face, choice: str, form_values: Mapping[str, str]) -> tuple[str, list[str]]:
-    """Return the address to go to, and warnings to show there."""
+    """Set the user's name, and carry out their choice. Return the next URL, and warnings to show there."""
     link = form_values.get("link", "")
     if form_values.get("name") == "":
         raise DomainError(ErrorCode.BAD_REQUEST, "type your name")

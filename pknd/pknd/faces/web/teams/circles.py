@@ -28,10 +28,10 @@ from pknd.social.trust.audiences import audience_label, match_circles
 
 _MAX_RECENT_CHANGES = 8
 _MAX_NEWS = 200
-"""Changed pages that are read for "Since your last visit"."""
+"""Most changed pages that are read for "Since your last visit"."""
 _ACTION_PATTERN = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _PendingNotices = dict[str, list[str]]
-"""The consequences of the last act in each circle, until its view has shown them."""
+"""The warnings from the last action in each circle, kept until its view has shown them."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -140,7 +140,10 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
 
 
 async def _render_if_departed(request: web.Request) -> web.StreamResponse | None:
-    """Say what happened, if the user was in the circle and has no offer to come back."""
+    """Render the page that explains the user's departure from a circle.
+
+    Return None unless the user was in the circle and has no offer to come back.
+    """
     face, name = request.app[FACE], request.query.get("name", "")
     view = face.social.people.view
     if not (left_circles := match_circles(view.left_circles, view, name)) or match_circles(
@@ -260,7 +263,10 @@ async def _run_action(face: Face, action: str, name: str, circle_request: Circle
 
 
 async def _require_confirmation(face: Face, action: str, name: str, circle_request: CircleRequest) -> None:
-    """Raise the question before an admin is named or a circle deleted. The service asks no script."""
+    """Raise an error that asks for confirmation before an admin is named or a circle deleted.
+
+    The service itself asks no script for this confirmation.
+    """
     circle = await face.social.circles.circle(name)
     if action == "delete":
         text = f"deleting {circle.name} ends it for all its people, and cannot be undone"
@@ -281,7 +287,7 @@ async def _require_confirmation(face: Face, action: str, name: str, circle_reque
 
 
 def _trusted_people(known_people: KnownPeople) -> list[Person]:
-    """The people to choose from. The name of anybody else is only claimed."""
+    """List the people who can be added to a circle. The name of anybody else is only claimed."""
     return [person for person in known_people.people if person.trust is Trust.TRUSTED]
 
 
@@ -293,7 +299,10 @@ def confirm_or_raise(
     back: str,
     offers_choices: bool = False,
 ) -> web.StreamResponse:
-    """Show an error that is a question, with a form that sends the same fields again. Raise any other."""
+    """Show a confirmation form for an `UNCONFIRMED` error, and raise any other error.
+
+    The form sends the same fields again.
+    """
     if error.code != ErrorCode.UNCONFIRMED:
         raise error
     return request.app[FACE].render(

@@ -29,7 +29,7 @@ from pknd.storage.store.records.trees import Folder
 
 _MAX_LISTED_ENTRIES, _CHANGES_PER_PAGE, _MAX_NAMED_UNMOVED = 100, 50, 10
 _MAX_POSITIONS = 500
-"""Neighbours that the form for a move offers."""
+"""Most neighbours that the move form offers as positions."""
 _FETCH_SECONDS = 2.0
 
 
@@ -70,6 +70,7 @@ async def folder_context(
 
 
 def folder_request(query: Mapping[str, str], known_people: KnownPeople) -> TreeRequest:
+    """Build the request for the folder that a URL's query names. The default is the user's own tree."""
     circle = query.get("circle") or None
     author = None if circle else query.get("author") or (known_people.me.id if known_people.me else None)
     return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.row_limit)
@@ -134,7 +135,7 @@ async def _show_move_form(request: web.Request, **context: Any) -> web.StreamRes
 
 
 async def _subfolders(face: Face, circle: str) -> dict[str, list[Folder]]:
-    """Map each folder of a tree to those in it."""
+    """Map the path of each folder in a tree to its direct subfolders."""
     subfolders = defaultdict(list)
     tree = await face.library.collections.tree(TreeRequest(circle or None, limit=1), include_circles=False)
     for folder in tree.folders:
@@ -157,7 +158,10 @@ async def _target_circles(face: Face, circle: str | None, item: ItemDetail | Non
 
 
 async def _handle_move(request: web.Request) -> web.StreamResponse:
-    """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
+    """Move a page or a folder, by the form or by drag and drop.
+
+    A drag names the view that it was made in, and gets JSON as its reply.
+    """
     face, item = request.app[FACE], request.query.get("item")
     form = expand_destination(await face.read_form(request))
     if form_field(form, "to") not in ("", form_field(form, "circle")):
@@ -215,7 +219,7 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
 async def _read_destination(
     face: Face, item: str | None, source: TreeRequest, form: Mapping[str, Any]
 ) -> str | None:
-    """Read an item's new folder, or a folder's new path."""
+    """Read from the form an item's new folder, or a folder's new path."""
     if "parent" in form:
         parent = await resolve_typed_folder(face, source.circle, form_field(form, "parent"))
         new_path = typed_path(f"{parent}/{form_field(form, 'name')}")

@@ -29,7 +29,10 @@ FinishHandler = Callable[[web.Request, Sequence[UnmovedItem]], Awaitable[web.Str
 
 
 class BulkRun:
-    """Work on many items, which goes on if the browser leaves. `on_finish` answers when it is done."""
+    """A background job on many items, which goes on if the browser leaves.
+
+    `on_finish` makes the response once the job is done.
+    """
 
     def __init__(
         self, heading: str, on_finish: FinishHandler, total: int, unmoved: Sequence[UnmovedItem] = ()
@@ -51,6 +54,7 @@ _RUNS: web.AppKey[LRUCache[str, tuple[BulkRun, asyncio.Task[None]]]] = web.AppKe
 
 
 async def bulk_run_context(app: web.Application) -> AsyncIterator[None]:
+    """Hold the application's bulk runs, and stop them when it closes."""
     app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MAX_RUNS)
     yield
     await app[_TASKS].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
@@ -102,7 +106,10 @@ async def _create_folder(request: web.Request) -> web.StreamResponse:
 
 
 async def _trash_folder(request: web.Request) -> web.StreamResponse:
-    """Show the plan. Its form carries it out, unless the folder has other pages by then."""
+    """Show the plan for trashing a folder, and carry it out once confirmed.
+
+    The confirmation does not count if the folder has other pages by then.
+    """
     face, tree = request.app[FACE], await _writable_tree(request)
     confirmed_digest = (
         form_field(await face.read_form(request), "shown") if request.method == "POST" else None
@@ -145,6 +152,7 @@ async def _restore_folder(request: web.Request) -> web.StreamResponse:
 
 
 def begin_bulk_run(request: web.Request, run: BulkRun, steps: AsyncGenerator[object, None]) -> web.Response:
+    """Start a bulk run in the background, and redirect to its progress."""
     key = request.app[FACE].random_bytes(8).hex()
     request.app[_RUNS][key] = run, request.app[_TASKS].begin(run.track_steps(steps))
     return redirect_to(f"/folder/progress?key={key}")

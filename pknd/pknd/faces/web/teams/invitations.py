@@ -41,7 +41,10 @@ def routes() -> list[web.RouteDef]:
 async def preview_readable_items(
     request: web.Request, action: str, fields: Mapping[str, Any]
 ) -> web.StreamResponse | None:
-    """Show what the new friend will read, if anything, with a form that sends the fields on to `action`."""
+    """Show the items that a new friend will read, with a form that sends the fields on to `action`.
+
+    Return None if there are none, or if the user has seen the preview.
+    """
     face = request.app[FACE]
     if "previewed" in fields or not (readable := await face.social.people.summarise_readable()).items:
         return None
@@ -121,7 +124,7 @@ async def _remove_invitation(request: web.Request) -> web.StreamResponse:
 
 
 async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
-    """Accept an invitation, or find somebody by the address that they gave."""
+    """Accept an invitation, or connect to a peer by its address."""
     face = request.app[FACE]
     address = form_field(fields, "address").strip()
     if has_mailbox(address):

@@ -1,4 +1,4 @@
-"""Views of people: the list, one person, and the comparison of six words."""
+"""Views of people: the list, one person, and the comparison of fingerprints."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
 
 
 async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
-    """Six words to read to each other, and what trust would let the person read."""
+    """Show both fingerprints, to read to each other, and the items that trust would let the person read."""
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
     me, readable = await asyncio.gather(
@@ -187,7 +187,7 @@ def _as_speaker(known_people: KnownPeople, person: Person) -> Speaker:
 
 
 async def _top_tags(face: Face, person: Person) -> list[str]:
-    """What somebody writes about, by the tags they use most."""
+    """List the tags that a person uses most, which show what they write about."""
     if not person.items:
         return []
     return [

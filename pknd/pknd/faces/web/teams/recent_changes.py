@@ -1,4 +1,4 @@
-"""The changes of a collection as lines of a list. Many like changes by one person make one line."""
+"""A collection's recent changes, as lines of a list. Many similar changes by one person make one line."""
 
 from __future__ import annotations
 
@@ -10,11 +10,14 @@ from pknd.faces.web.face import Face
 from pknd.library.reading.recent_changes import EDITED, MOVED, Change
 
 _MIN_BUNDLED_PAGES = 4
-"""So many pages that one person added, moved or deleted are likely one act, such as a folder's move."""
+"""So many pages that one person added, moved or deleted are likely one action, such as a folder's move."""
 
 
 class ChangeLine(NamedTuple):
-    """`place` has the titles of the folder, and `pages` counts the changes that the line stands for."""
+    """One line in the list of recent changes.
+
+    `place` has the titles of the folder, and `pages` counts the changes that the line stands for.
+    """
 
     change: Change
     pages: int
