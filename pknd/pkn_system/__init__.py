@@ -1,7 +1,7 @@
-"""What differs between Linux, macOS and Windows, for the command and the daemon.
+"""Code that differs between Linux, macOS and Windows, for the command and the daemon.
 
-`interface` describes `system`. No other package asks which system it runs on. Each command loads this
-package, so its modules import what only the daemon needs where they use it.
+The module `interface` describes the object `system`. No other package asks which system it runs on. Each
+command loads this package, so its modules import the daemon's dependencies only where they use them.
 """
 
 from __future__ import annotations

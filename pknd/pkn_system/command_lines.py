@@ -14,6 +14,8 @@ _PLACEHOLDER = "{}"
 
 
 class _Word(NamedTuple):
+    """One word of a command. `is_value` tells that it has a filled-in value, which needs quoting."""
+
     text: str
     is_value: bool
 

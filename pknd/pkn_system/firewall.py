@@ -12,7 +12,7 @@ _PHONE_PORT = PAGE_PORT + 1
 
 
 def firewall_instructions(firewall: str, port: int) -> str:
-    """Return how to let peers in."""
+    """Return the command or instruction that lets peers in through a firewall."""
     if firewall == "ufw":
         return f"sudo ufw allow {port}/tcp && sudo ufw allow 5353/udp"
     if firewall == "firewalld":

@@ -1,4 +1,4 @@
-"""Routing tables, as each system prints them."""
+"""Parsers that find the default gateway in each system's routing table."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _TIMEOUT_SECONDS = 5.0
 
 
 def command_output(*command: str) -> str:
-    """Return a program's output; nothing if it takes too long."""
+    """Run a program and return its output, or an empty string if it takes too long."""
     try:
         process = subprocess.run(
             command, input=b"", capture_output=True, timeout=_TIMEOUT_SECONDS, check=False

@@ -1,4 +1,4 @@
-"""Location of the home."""
+"""The location of the home, pkn's data folder, and checks of it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ _REMOTE_FUSE_TYPES = tuple(
 
 
 def shows_unexpected_end(trace: Path) -> bool:
-    """Judge the trace of a daemon that no longer runs. It has stacks only after a crash."""
+    """Tell whether the trace file of a stopped daemon shows that it ended unexpectedly.
+
+    The file has stacks only after a crash.
+    """
     return trace.exists() and (system.announces_logout or trace.stat().st_size > 0)
 
 

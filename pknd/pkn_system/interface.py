@@ -1,4 +1,7 @@
-"""What each system provides. Methods block and raise OSError. One that is not abstract has a default."""
+"""The interface that each operating system implements.
+
+Methods block and raise OSError. A method that is not abstract has a default.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,10 @@ EntryMark = Literal["link", "cloud", "hidden"]
 
 
 class Files(ABC):
+    """File operations that differ between systems."""
+
     has_recursive_watches = False
-    """One watch reports the changes in all folders below."""
+    """Whether one watch on a folder reports the changes in all folders below it."""
 
     @abstractmethod
     def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
@@ -51,7 +56,7 @@ class Files(ABC):
         """Wait until a file, or the names in a folder, are on disk."""
 
     def drop_cached(self, descriptor: int) -> None:
-        """Forget what memory holds of a synced file, so that reading it reads the disk."""
+        """Drop a synced file from the system's cache, so that the next read comes from the disk."""
 
     def rename(self, source: Path, target: Path) -> None:
         """Rename a file or folder in one step. A file at `target` is replaced."""
@@ -70,30 +75,35 @@ class Files(ABC):
         return name
 
     def allowed_name(self, name: str) -> str:
-        """Change a name without slashes as little as is needed to give it to a file."""
+        """Turn a name without slashes into a valid file name, changing as little as possible."""
         return name
 
     def long_path(self, folder: Path) -> Path:
-        """Spell a folder so that paths below it may have any length."""
+        """Return a form of a folder's path below which paths may have any length."""
         return folder
 
     def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
-        """Tell whether an entry leads elsewhere, is downloaded when it is read, or is flagged as hidden."""
+        """Classify an entry as a link, a cloud file that reading downloads, or hidden; else None."""
         return "link" if entry.is_symlink() else None
 
     def birth_time(self, path: Path | str, file_stat: os.stat_result) -> int | None:
-        """Return when a file was made, in ns; None if its volume does not say. `file_stat` is its `lstat`."""
+        """Return a file's creation time in ns, or None if unknown. `file_stat` is its `lstat`."""
         seconds = getattr(file_stat, "st_birthtime", None)
         return None if seconds is None else int(seconds * 1e9)
 
     @abstractmethod
     def remote_volume_type(self, path: Path) -> str | None:
-        """Return the type of a path's file system if its changes may come without events."""
+        """Return the type of a path's file system if it may change without events, or else None.
+
+        This applies to network drives and the like.
+        """
 
 
 class Privacy(ABC):
+    """File ownership and permissions, which keep other users out."""
+
     private_files_are_portable = True
-    """A private file can be made on a NAS, and its owner can read it on their next computer."""
+    """Whether a private file can be made on a NAS, and read by its owner on their next computer."""
 
     @abstractmethod
     def user_id(self) -> int | str:
@@ -112,21 +122,21 @@ class Privacy(ABC):
         """Keep other users out of a folder and all within."""
 
     def close_to_sandbox(self, folder: Path) -> None:
-        """Keep the user's confined processes out of a folder, where they can still open files."""
+        """Keep the user's sandboxed processes out of a folder, on systems where they can open files."""
 
     @abstractmethod
     def privacy_command(self, file: Path) -> str:
-        """Return what the user types to make a file of the home private."""
+        """Return the shell command that makes a file of the home private."""
 
     def keep_new_files_private(self) -> None:
-        """Let only the user read what this process makes, where rights are not inherited from the folder."""
+        """Make this process's new files private, on systems where they do not inherit a folder's rights."""
 
     def share_like_folder(self, path: Path) -> None:
         """Give a new file or folder the rights of its parent, where it does not inherit them."""
 
 
 class ProcessLaunch(NamedTuple):
-    """How a running process was started."""
+    """The arguments, environment and working folder of a running process."""
 
     arguments: Sequence[str]
     environment: Mapping[str, str]
@@ -134,6 +144,8 @@ class ProcessLaunch(NamedTuple):
 
 
 class Processes(ABC):
+    """Starting, finding and limiting processes."""
+
     announces_logout = True
     """Whether a daemon gets a signal before the system ends it."""
 
@@ -145,7 +157,7 @@ class Processes(ABC):
 
     @abstractmethod
     def is_running(self, pid: int) -> bool:
-        """Tell whether a process of this user has the number."""
+        """Tell whether a process of this user has the given id."""
 
     def command_line(self, pid: int) -> str | None:
         """Return the arguments of a process; None if the system does not tell."""
@@ -157,7 +169,7 @@ class Processes(ABC):
             return None
 
     def find_launches(self, word: str) -> Iterator[ProcessLaunch]:
-        """Describe the processes that have a word within an argument, as far as the system tells."""
+        """Yield the launch of each visible process that has `word` within an argument."""
         import psutil
 
         for process in psutil.process_iter():
@@ -170,10 +182,10 @@ class Processes(ABC):
 
     @abstractmethod
     def kill_command(self, pid: int, *, force: bool = False) -> str:
-        """Return what the user types to end a process."""
+        """Return the shell command that ends a process."""
 
     def prepare_daemon(self, open_files: int) -> None:
-        """Set up the heap of a long-running process, and allow it so many open files."""
+        """Tune the heap for a long-running process, and raise its limit of open files to `open_files`."""
 
     @abstractmethod
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
@@ -187,29 +199,29 @@ class Processes(ABC):
 
     @abstractmethod
     def lower_priority(self, niceness: int) -> None:
-        """Let this process yield to the user's work: from 1, a little, to 19, wholly."""
+        """Lower this process's CPU priority, by a niceness from 1 (slightly) to 19 (the most)."""
 
     @abstractmethod
     def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
-        """Let a process yield to all others, and limit its memory where the system can. It may have ended."""
+        """Lower a process's priority, and limit its memory where the system can. It may have ended."""
 
     def lower_thread_priority(self) -> None:
-        """Let the calling thread yield to the others."""
+        """Lower the CPU priority of the calling thread."""
 
     def usable_cores(self) -> int:
         """Count the cores that this process may use, which may be fewer than there are."""
         return os.cpu_count() or 1
 
     def trim_heap(self) -> None:
-        """Give the C heap's free pages back."""
+        """Return the C heap's free pages to the system."""
 
     @abstractmethod
     def confine(self, memory_bytes: int) -> None:
-        """Limit this process's memory, and give up what rights it can (SECURITY.md)."""
+        """Sandbox this process: limit its memory, and give up what rights it can (SECURITY.md)."""
 
     @abstractmethod
     def set_exit_timer(self, seconds: int) -> None:
-        """End this process after a time, whatever it does. 0 calls that off."""
+        """End this process after `seconds`, whatever it is doing. 0 cancels the timer."""
 
 
 class ControlListener(ABC):
@@ -217,7 +229,7 @@ class ControlListener(ABC):
 
     socket: socket
     proof: Mapping[str, str] = {}
-    """Headers for an admitted client, by which it knows the daemon."""
+    """Reply headers that prove to an admitted client that it has reached the daemon."""
 
     @abstractmethod
     def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
@@ -225,8 +237,10 @@ class ControlListener(ABC):
 
 
 class Network(ABC):
+    """The control channel, sockets, routes and firewalls."""
+
     has_system_ca_file = False
-    """OpenSSL's file of certificate authorities is the system's own list."""
+    """Whether OpenSSL's file of certificate authorities is the system's own list."""
 
     @abstractmethod
     def control_path(self, home: Path) -> Path:
@@ -234,7 +248,10 @@ class Network(ABC):
 
     @abstractmethod
     def listen_for_control(self, path: Path) -> ControlListener:
-        """Listen in place of a dead daemon. Raises UnsafeSocket, and FileExistsError for a foreign file."""
+        """Listen for control connections, replacing the file that a dead daemon left at `path`.
+
+        Raises UnsafeSocket, and FileExistsError for a foreign file.
+        """
 
     @abstractmethod
     def connect_to_control(self, path: Path, seconds: float) -> tuple[socket, Mapping[str, str]]:
@@ -270,7 +287,7 @@ class Network(ABC):
 
 
 class ServiceManager(Protocol):
-    """Service of one home. `file` is where its description lies."""
+    """The system service that runs the daemon of one home. `file` is the path of its definition."""
 
     @property
     def file(self) -> Path: ...
@@ -293,23 +310,25 @@ class Icon(Protocol):
 
 
 class Desktop(ABC):
+    """The user's desktop and terminal: start at login, icon, notifications, shell and editor."""
+
     service_manager: Literal["systemd", "launchd"] | None = None
     usual_data_folder: str | None = None
-    """Where platformdirs puts a home unless it is told otherwise."""
+    """The default home folder that platformdirs would choose."""
     has_pager = True
-    """The system's own pager shows UTF-8."""
+    """Whether the system's own pager shows UTF-8."""
     login_risk: str | None = None
-    """Why the start at login is not chosen for the user, in sentences for them."""
+    """A warning for the user about starting at login. If there is one, that start is off by default."""
 
     def login_item(self, name: str) -> ServiceManager:
-        """Return what starts a program at login. Only a system without a `service_manager` has it."""
+        """Return the manager of a program's start at login, on a system without a `service_manager`."""
         raise NotImplementedError
 
     @abstractmethod
     def icon(self) -> Icon: ...
 
     def prepare_icon_process(self) -> None:
-        """Let a process that a click started print, and start the same Python as a terminal would."""
+        """Prepare a process that the icon started: it can then print, and starts a terminal's Python."""
 
     def is_terminal(self, stream: TextIO) -> bool:
         return stream.isatty()
@@ -319,7 +338,7 @@ class Desktop(ABC):
 
     @abstractmethod
     def notifier(self) -> Notifier:
-        """Make what shows notifications on the desktop."""
+        """Make the notifier that shows notifications on the desktop."""
 
     @abstractmethod
     def terminal_name(self, descriptor: int) -> str:
@@ -331,7 +350,7 @@ class Desktop(ABC):
 
     @abstractmethod
     def default_editor(self) -> str:
-        """Name the editor of a user who has chosen none."""
+        """Name the editor to use if the user has chosen none."""
 
     @abstractmethod
     def run_editor(self, editor: str, path: Path) -> int:
@@ -342,7 +361,7 @@ class Desktop(ABC):
         return [word]
 
     def mark_as_downloaded(self, path: Path) -> None:
-        """Mark a file as a browser would, so that programs open it with their guards."""
+        """Mark a file as a browser would, so that programs open it with their safety checks."""
 
     @abstractmethod
     def file_opener(self) -> Callable[[Path], None]:
@@ -350,4 +369,4 @@ class Desktop(ABC):
 
 
 class System(Files, Privacy, Processes, Network, Desktop):
-    """All parts together."""
+    """The complete interface to one operating system."""

@@ -1,4 +1,4 @@
-"""Linux."""
+"""The system interface for Linux."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
 _THREAD_NICENESS = 5
-"""A third of the weight of the event loop's thread: new records wait less while large contents are read."""
+"""Niceness that gives a background thread a third of the CPU weight of the event loop's thread.
+
+New records then wait less while large contents are read.
+"""
 _M_ARENA_MAX = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
 _ADDRESS_GROUPS = 0x110
@@ -41,7 +44,7 @@ _REMOTE_TYPE_PREFIXES = (
     "vmhgfs",
     "fuse.",
 )
-"""Beginnings of types of file systems that other machines write to."""
+"""Prefixes of the file system types that other machines write to."""
 _LOCAL_FUSE_PREFIXES = (
     "fuse.ext",
     "fuse.ntfs",
@@ -200,7 +203,10 @@ def _read_nul_separated(file: Path) -> list[str]:
 
 
 def _stat_field(pid: int, number: int) -> str:
-    """Read a field by its number in proc(5); empty without /proc. Field 2 may hold spaces and parentheses."""
+    """Read a field of /proc/PID/stat by its number in proc(5); empty without /proc.
+
+    Field 2 may hold spaces and parentheses.
+    """
     try:
         return Path(f"/proc/{pid}/stat").read_text("ascii", "replace").rpartition(")")[2].split()[number - 3]
     except (OSError, IndexError):

@@ -1,4 +1,4 @@
-"""macOS."""
+"""The system interface for macOS."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _PATH_BYTES = 1024
 _DATALESS = 0x40000000
 """SF_DATALESS: the content is in the cloud, and reading it would fetch it."""
 _REMOTE_TYPE_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
-"""Beginnings of types of file systems that other machines write to."""
+"""Prefixes of the file system types that other machines write to."""
 _FIREWALL_PROGRAM = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 

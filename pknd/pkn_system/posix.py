@@ -1,4 +1,4 @@
-"""What Linux and macOS have in common."""
+"""The parts of the system interface that Linux and macOS share."""
 
 from __future__ import annotations
 
@@ -215,7 +215,10 @@ class Posix(System):
 
 
 def _survives_pasting(character: str) -> bool:
-    """Beyond Python's printable ones, names have other spaces, joiners and newer emoji."""
+    """Tell whether a character stays intact when it is copied from a terminal and pasted.
+
+    Besides Python's printable characters, this covers the other spaces, joiners and newer emoji in names.
+    """
     is_emoji = "\U0001f000" <= character <= "\U0001faff"
     return character.isprintable() or is_emoji or character in "\xa0\u202f\u3000\u200c\u200d"
 

@@ -28,7 +28,7 @@ from pknd.transfer.wiring import TransferWing
 
 
 async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
-    """Run until `stop` is set; returns when all is closed.
+    """Run the daemon until `stop` is set, and return when everything is closed.
 
     Raises:
         DomainError: the daemon cannot start.
@@ -44,7 +44,7 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
 
 
 class Daemon:
-    """One run of the daemon. Each wing makes and joins its services in its `wiring.py`."""
+    """One run of the daemon. Each wing makes and connects its services in its `wiring.py`."""
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
         self.storage = StorageWing(env, config, home)

@@ -1,4 +1,4 @@
-"""The command line of pknd: from arguments to a running daemon, and to its end in order."""
+"""The command line of pknd: from its arguments to a running daemon, and to an orderly shutdown."""
 
 from __future__ import annotations
 
@@ -40,13 +40,14 @@ from pknd.storage.home import Home, open_home
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.errors import HomeInUse
 
-# A daemon in health ends far sooner. What was acknowledged is on disk in any case, so a part that hangs may
-# be cancelled, and a thread that hangs be left behind.
+# A healthy daemon ends far sooner. Acknowledged writes are on disk in any case, so a part that hangs may be
+# cancelled, and a thread that hangs may be left behind.
 CANCEL_AFTER_SECONDS = 2.0
 EXIT_AFTER_SECONDS = 5.0
 _OPEN_FILES = 4096
 """Each download keeps some dozen files open, and macOS allows a process only 256 unless it asks."""
-# EX_TEMPFAIL of sysexits.h: who started us at the same moment as somebody else can wait for the other one.
+# EX_TEMPFAIL of sysexits.h: if two daemons start at the same moment, the loser's caller can wait for the
+# other.
 EXIT_HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
 EXIT_WRONG_WORDS = 65
@@ -55,7 +56,7 @@ _FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable",
 """A network drive may cause these, since many lack sockets, locks or owners."""
 
 RunDaemon = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
-"""The daemon: it runs until the event is set, or sets it itself, and returns when all is closed."""
+"""The daemon's main function. It runs until it or the caller sets the event, and closes everything."""
 
 
 def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -> int:
@@ -170,27 +171,27 @@ def _join_device(home: Home, invitation: Invitation) -> None:
 
 
 def load_daemon() -> RunDaemon:
-    """Load the modules of the daemon, and return its function."""
+    """Import the daemon's modules, and return its main function."""
     # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    # Modules are no garbage.
+    # Imports make little garbage, so the collector need not run during them.
     gc.disable()
     _load_aiohttp()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
     from pknd.daemon import run
 
-    # What was loaded stays. When much has come, the collector would go through all of it, and for 40 ms
-    # nothing else could run.
+    # The loaded objects stay for good. After many allocations the collector would scan them all, and block
+    # everything else for 40 ms.
     gc.freeze()
-    # Records that come in thousands are no cycles: looking for those after every 700 objects took a tenth of
-    # an import's processor time.
+    # Records arrive in thousands and form no cycles. Looking for cycles after every 700 objects took a tenth
+    # of an import's CPU time.
     gc.set_threshold(10_000, 20, 20)
     gc.enable()
     return run
 
 
 def _load_aiohttp() -> None:
-    """Import aiohttp without the system's authorities, which it would read twice.
+    """Import aiohttp without the system's certificate authorities, which it would read twice.
 
     Its default TLS context then lacks them. Each of the daemon's clients brings its own.
     """
@@ -255,7 +256,7 @@ def _settings_from_options(options: argparse.Namespace) -> dict[str, str]:
 
 
 def _remember_start(home: Home, settings: dict[str, str]) -> None:
-    """Note how this run was started: `pkn repair` starts the next one in the same way."""
+    """Save this run's settings, so that `pkn repair` can start the next run in the same way."""
     with contextlib.suppress(OSError):  # no reason not to start, as on a full volume
         home.last_start.write_text(json.dumps(settings), "utf-8")
 
@@ -263,7 +264,10 @@ def _remember_start(home: Home, settings: dict[str, str]) -> None:
 async def _run_until_stopped(
     run: RunDaemon, config: ConfigFile, home: Home, exit_timer: threading.Timer
 ) -> bool:
-    """Run the daemon; on the first signal ask it to stop, on the second cancel it. Tell whether one came."""
+    """Run the daemon, and return whether a signal arrived.
+
+    The first signal asks the daemon to stop, and the second cancels it.
+    """
     stop, signalled = asyncio.Event(), asyncio.Event()
     daemon = asyncio.ensure_future(run(config, home, stop))
     loop = asyncio.get_running_loop()
@@ -308,8 +312,10 @@ def _exit_timer() -> threading.Timer:
 
 
 def _report_failure(error: Exception, folder: Path, *, background: bool) -> int:
-    """Say in one line what was wrong and what to do, and in the log where that is not stderr as well; the
-    exit status."""
+    """Print in one line what went wrong and what to do, and return the exit status.
+
+    In the background the log is not stderr, so the line is also logged.
+    """
     failure = _explain_error(error, folder)
     if failure is None:
         failure = DomainError(
@@ -327,7 +333,7 @@ def _report_failure(error: Exception, folder: Path, *, background: bool) -> int:
 
 
 def _explain_error(error: Exception, folder: Path) -> DomainError | None:
-    """Find the error for the user, and name a network drive where that is its likely cause."""
+    """Find the user-facing error, and name a network drive if that is its likely cause."""
     failure = _find_user_error(error)
     if failure is None or failure.code not in _FILE_SYSTEM_FAILURES:
         return failure
@@ -337,7 +343,7 @@ def _explain_error(error: Exception, folder: Path) -> DomainError | None:
 
 
 def _find_user_error(error: BaseException) -> DomainError | None:
-    """Find the first error for the user, where task groups wrap several."""
+    """Find the first user-facing error, also inside exception groups. Return None if there is none."""
     if isinstance(error, DomainError):
         return error
     if isinstance(error, BaseExceptionGroup):

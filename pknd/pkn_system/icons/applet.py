@@ -63,6 +63,8 @@ _PROPERTIES = {
 
 
 class Applet:
+    """The icon on macOS, as an AppleScript applet."""
+
     def __init__(self) -> None:
         self._app = Path.home() / "Applications" / "pkn.app"
 

@@ -42,6 +42,8 @@ _MIME_TYPE_XML = f"""\
 
 
 class DesktopEntry:
+    """The icon on Linux: a desktop entry, its pictures, and the MIME type of invitations."""
+
     def __init__(self) -> None:
         self._data_folder = Path(os.environ.get("XDG_DATA_HOME") or Path.home() / ".local" / "share")
         self._entry_file = self._data_folder / "applications" / "pkn.desktop"

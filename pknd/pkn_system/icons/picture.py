@@ -8,7 +8,7 @@ from PIL import Image, ImageDraw
 
 _ACCENT_COLOUR = "#8a1c5c"
 _GRID_CELLS = 16
-"""Edges lie on this grid, so the smallest size is sharp."""
+"""Cells along one side of the picture. Edges lie on this grid, so the smallest size is sharp."""
 _BARS = ((3, 3, 5, 13), (7, 5, 9, 11), (11, 6, 13, 10))
 _CELL_PIXELS = 64
 _MAC_MARGIN_PIXELS = 124

@@ -1,4 +1,4 @@
-"""macOS: AppleScript's notifications. Only a signed application could learn of a click."""
+"""Notifications on macOS, through AppleScript. Only a signed application could learn of a click."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What each system's notifications provide."""
+"""The interface for desktop notifications, which each system implements."""
 
 from __future__ import annotations
 
@@ -9,14 +9,17 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 
 ANSWER_SECONDS = 5.0
-"""A service that takes longer counts as hanging."""
+"""Timeout for the system's notification service. One that takes longer counts as hanging."""
 
 
 class Notifier(ABC):
-    """Methods run on the event loop, end within a few times `ANSWER_SECONDS`, and raise OSError."""
+    """Sender of desktop notifications.
+
+    Methods run on the event loop, end within a few times `ANSWER_SECONDS`, and raise OSError.
+    """
 
     caveat = ""
-    """What the user must do, on a system that drops notifications without an error."""
+    """Instructions for the user, on a system that drops notifications without an error."""
 
     @abstractmethod
     async def connect(self) -> None:
@@ -32,7 +35,7 @@ class Notifier(ABC):
         threading.Thread(target=_run_browser, args=(address,), daemon=True).start()
 
     async def close(self) -> None:
-        """Leave the desktop, until the next `connect`."""
+        """Disconnect from the desktop, until the next `connect`."""
 
 
 def _run_browser(address: str) -> None:

@@ -1,4 +1,4 @@
-"""Linux: the Desktop Notifications Specification, on the session bus."""
+"""Notifications on Linux, by the Desktop Notifications Specification on the D-Bus session bus."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PORTAL = DBusAddress(
 )
 _CLICK_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
 _MAX_CLICKABLE = 100
-"""Desktops keep fewer notifications of one program."""
+"""Most notifications whose click handlers are kept. Desktops keep fewer of one program."""
 
 
 class BusNotifier(Notifier):
@@ -98,7 +98,7 @@ class BusNotifier(Notifier):
 
 @asynccontextmanager
 async def _bus_timeout() -> AsyncIterator[None]:
-    """Limit the time, and raise jeepney's errors as OSError."""
+    """Limit the time of a bus operation, and raise jeepney's errors as OSError."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS):
             yield

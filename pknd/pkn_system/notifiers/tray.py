@@ -1,4 +1,4 @@
-"""Windows: the balloons of an icon in the taskbar, which Windows 10 and newer show as notifications."""
+"""Notifications on Windows: balloons of a taskbar icon, which Windows 10 and newer show as notifications."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
 from pkn_system.windows.errors import os_errors
 
 _gui: Any = win32gui
-"""Its stubs refuse the tuples and tables that it takes."""
+"""`win32gui` without types, because its stubs refuse the tuples and dictionaries that it takes."""
 _ICON_MESSAGE = win32con.WM_APP
 _BALLOON_CLICK = win32con.WM_USER + 5
 """NIN_BALLOONUSERCLICK."""
@@ -33,7 +33,10 @@ _BALLOON_TIMEOUT_MS = 30_000
 
 
 class TrayNotifier(Notifier):
-    """The icon appears with the first notification. A click on either opens the latest."""
+    """Notifier with a taskbar icon, which appears with the first notification.
+
+    A click on the icon or on a balloon opens the latest notification.
+    """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""Windows 10 and newer, through pywin32."""
+"""The system interface for Windows 10 and newer, through pywin32."""
 
 from __future__ import annotations
 
@@ -15,4 +15,4 @@ from pkn_system.windows.processes import WindowsProcesses
 
 
 class Windows(WindowsFiles, WindowsPrivacy, WindowsProcesses, WindowsNetwork, WindowsDesktop, System):
-    """All parts together."""
+    """The complete system interface for Windows."""

@@ -34,6 +34,8 @@ _POLL_SECONDS = 0.25
 
 
 class ControlAddress(NamedTuple):
+    """The content of the control file: the daemon's process id, its port and the two secrets."""
+
     pid: int
     port: int
     token: str

@@ -1,4 +1,4 @@
-"""The console and the shells."""
+"""The desktop, the console and the shells on Windows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Errors of pywin32 as those of Python."""
+"""Translation of pywin32's errors into OSError."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pywintypes
 
 @contextmanager
 def os_errors(path: Path | str | None = None) -> Iterator[None]:
-    """Raise the OSError that Python's own calls would."""
+    """Turn a pywin32 error into the OSError that Python's own calls would raise."""
     try:
         yield
     except pywintypes.error as error:

@@ -25,14 +25,14 @@ class EventLoop(asyncio.SelectorEventLoop):
         self._waking = threading.RLock()
 
     def _write_to_self(self) -> None:
-        # A thread wakes the loop with a byte on a socket. Wine refuses a send while another is under way,
+        # A thread wakes the loop with a byte on a socket. Wine refuses a send while another is in progress,
         # and asyncio takes that for a full buffer. The loop would then sleep until its next timer.
         with self._waking:
             super()._write_to_self()  # type: ignore[misc]
 
 
 class _WideSelector(selectors.SelectSelector):
-    """Waits for one group of sockets, and polls any others in turns."""
+    """A selector for more than `_MAX_SOCKETS` sockets. It waits for one group, and polls the others."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if len(self.get_map()) <= _MAX_SOCKETS:

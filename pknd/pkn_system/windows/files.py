@@ -1,4 +1,4 @@
-"""Files. A program that has one open decides here whether others may read, rename or delete it."""
+"""File operations on Windows, where a program with an open file decides who may read, rename or delete it."""
 
 from __future__ import annotations
 
@@ -40,9 +40,9 @@ _CREATION_MODES = {
 _CLOUD_ATTRIBUTES = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
 """With FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive sets."""
 _LOCK_OFFSET = 1 << 30
-"""Far behind the content, since others cannot read locked bytes."""
+"""Offset of the byte that `lock_file` locks. It is far past the content, since others cannot read it."""
 _RETRY_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
-"""Virus scanners and the search index hold a new file open for a moment."""
+"""Delays between retries. Virus scanners and the search index hold a new file open for a moment."""
 _NO_FOLDER_SYNC_ERRORS = frozenset(
     {
         winerror.ERROR_ACCESS_DENIED,
@@ -150,7 +150,7 @@ def _open_handle(path: Path | str, flags: int) -> Any:
 
 
 def _extended_path(path: Path | str) -> str:
-    """Spell a path so that it may be longer than 260 characters."""
+    """Return a path in the extended form, which may be longer than 260 characters."""
     absolute = os.path.abspath(path)  # noqa: PTH100 - such a path may hold no ".."
     if absolute.startswith(("\\\\?\\", "\\\\.\\")):
         return absolute

@@ -1,4 +1,4 @@
-"""Sockets, routes and the firewall."""
+"""Sockets, routes and the firewall on Windows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Owners and access control lists."""
+"""Owners and access control lists on Windows."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pkn_system.windows.errors import os_errors
 
 _ADMINISTRATORS = "S-1-5-32-544"
 _TRUSTED_SIDS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
-"""With the system itself, and two placeholders for the owner."""
+"""Accounts that may have rights to a private file: administrators, the system, and two for the owner."""
 _LABEL_INFORMATION = 0x10
 _NO_READ_UP = 0x2
 _MEDIUM_INTEGRITY_SDDL = "S:(ML;OICI;NWNR;;;ME)"
@@ -26,7 +26,7 @@ _MEDIUM_INTEGRITY_SDDL = "S:(ML;OICI;NWNR;;;ME)"
 
 
 class WindowsPrivacy(Privacy):
-    # Its rights name this machine's user, whom neither of them knows.
+    # A private file's rights name this machine's user, whom neither a NAS nor another computer knows.
     private_files_are_portable = False
 
     def user_id(self) -> str:
@@ -56,7 +56,7 @@ class WindowsPrivacy(Privacy):
         rights = win32security.DACL_SECURITY_INFORMATION | win32security.PROTECTED_DACL_SECURITY_INFORMATION
         acls = descriptor.GetSecurityDescriptorDacl(), descriptor.GetSecurityDescriptorSacl()
         with os_errors(folder):
-            # Setting owner and label needs a right that the first turn gives.
+            # Setting the owner and the label needs a right that the first call gives.
             for part in (rights, win32security.OWNER_SECURITY_INFORMATION | _LABEL_INFORMATION):
                 win32security.SetNamedSecurityInfo(
                     str(folder),

@@ -24,6 +24,8 @@ _TYPE_KEY = rf"Software\Classes\{_PROGRAM_ID}"
 
 
 class StartMenu:
+    """The icon on Windows: a start menu shortcut, which also opens invitation files."""
+
     def __init__(self) -> None:
         self._shortcut = shortcut_path(shellcon.CSIDL_PROGRAMS, "pkn")
 

@@ -10,11 +10,11 @@ from subprocess import DEVNULL
 from pkn_system import system
 
 _FINAL_STATUSES = (0, 75)
-"""Exit statuses: it was asked to stop, or another daemon serves the home."""
+"""Exit statuses that cause no restart: the daemon was asked to stop, or another one serves the home."""
 _MAX_FAILURES = 5
 _RESTART_DELAY_SECONDS = 5
 _STABLE_RUN_SECONDS = 60
-"""After so long a run, earlier failures count no more."""
+"""A run that lasts longer than this resets the count of failures."""
 
 
 def supervise(error_file: str, *command: str) -> None:

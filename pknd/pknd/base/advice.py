@@ -1,7 +1,7 @@
-"""Next steps in the words of the command line: the one place of the daemon that names `pkn` commands.
+"""The next steps of errors and notices, written as `pkn` commands.
 
-They are read in the hints of the control API, in the log, and in what the daemon itself prints. Other faces
-have words of their own.
+No other part of the daemon names those commands. The texts appear in the hints of the control API, in the
+log, and in the daemon's own output. Other faces have their own wording.
 """
 
 from __future__ import annotations
@@ -100,23 +100,23 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",
 }
 RECOGNISE_AGAIN_COMMAND = "pkn config recognise-again"
-"""For a file's problem, which is stored as text and so cannot carry a step."""
+"""The command that a file's problem names. The problem is stored as text, and so cannot carry a step."""
 
 _COMMAND = re.compile(r"`(\S+) ([^`]+)`")
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _SCALAR_TYPES = frozenset((str, int, float, bool, type(None)))
-"""Exact types that hold no next step, as most values of a reply."""
+"""Exact types that cannot hold a next step. Most values of a reply have one of them."""
 
 
 def with_advice(text: str) -> str:
-    """Put the next step of a sentence into words; a sentence without one stays as it is."""
+    """Append a `Notice`'s next step to its text, as a `pkn` command. Return any other text unchanged."""
     if not isinstance(text, Notice) or text.next_step is None:
         return text
     return "; ".join(part for part in (str(text), _step_text(text.next_step)) if part)
 
 
 def with_advice_in_json(value: Json) -> Json:
-    """Put the next steps of all sentences in a JSON value into words."""
+    """Apply `with_advice` to every string in a JSON value."""
     if isinstance(value, str):
         return with_advice(value)
     if isinstance(value, dict):
@@ -128,7 +128,7 @@ def with_advice_in_json(value: Json) -> Json:
 
 
 def join_command(invitation: str) -> str:
-    """Word the command for a guest. It runs on their computer, so it has no `--home` of this user."""
+    """Write the command with which a guest joins. It runs on their computer, so it has no `--home`."""
     return f"pkn join {invitation}"
 
 
@@ -140,7 +140,7 @@ def _step_text(next_step: NextStep) -> str:
 
 
 def _fill_command(program: str, pattern: str, facts: Mapping[str, str]) -> str:
-    """Write one command of `STEP_TEXTS` with its facts."""
+    """Fill in one command of `STEP_TEXTS` with the step's facts."""
     if "{filters}" in pattern:
         options = list(_filter_options(facts))
         pattern = pattern.replace("{filters}", " ".join(f"--{name} {{}}" for name, _ in options))
@@ -159,7 +159,7 @@ def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
 
 
 def _installed_program() -> str:
-    """Find the command that was installed with this program; its name is enough where a shell finds it."""
+    """Return the path of the `pkn` that was installed with this daemon, or just `pkn` if a shell finds it."""
     installed = Path(sys.executable).with_name("pkn")
     on_path = shutil.which("pkn")
     if not installed.exists() or (on_path is not None and installed.samefile(on_path)):

@@ -1,4 +1,4 @@
-"""The trace of a daemon that did not stop in order.
+"""The trace file, which shows that a daemon did not shut down cleanly.
 
 A file exists while the daemon runs, and a fatal signal writes Python's stacks into it. The log cannot take
 them at that moment, since it is rotated and has one event a line. So the next start logs them.
@@ -18,13 +18,13 @@ from pkn_system.home import shows_unexpected_end
 from pknd.base import log
 
 _ALERT_SECONDS = 24 * 3600
-"""A daemon may run for months, and the user cannot dismiss an alert."""
+"""How long the alert about a crash is shown. A daemon may run for months, and the user cannot dismiss it."""
 _alerts: list[Alert] = []
 
 
 @contextmanager
 def trace_crashes(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[None]:
-    """Report the last run's trace, and keep one for this run."""
+    """Report a crash of the last run, and keep a trace file while the block runs."""
     _alerts.clear()
     with ExitStack() as stack:
         # A full disk is no reason not to start.

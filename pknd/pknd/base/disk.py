@@ -1,4 +1,4 @@
-"""Files that are written whole or not at all."""
+"""Atomic replacement of files: a file is written completely or not at all."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_system import system
 
 _MAX_STEM_BYTES = 200
-"""A name has at most 255 bytes."""
+"""This leaves room for a suffix, since a file name has at most 255 bytes."""
 
 
 def set_aside(path: Path) -> Path:
@@ -21,9 +21,9 @@ def set_aside(path: Path) -> Path:
 
 
 class FileReplacement:
-    """A new `file` that takes the place of `path` at `commit`, and is deleted if the block ends without one.
+    """A new `file` that replaces `path` at `commit`, and is deleted if the block ends without a commit.
 
-    Until then it is `.NAME.new`, or `part`. Writers that may meet must each give a `part` of their own.
+    Until then it lies at `.NAME.new`, or at `part`. Concurrent writers must each give a `part` of their own.
     """
 
     def __init__(self, path: Path, *, part: Path | None = None, private: bool = False) -> None:
@@ -41,7 +41,7 @@ class FileReplacement:
         system.delete(self._temporary_path)
 
     def commit(self, *, sync: bool = True) -> None:
-        """Give the file its name. With `sync`, both survive a power cut."""
+        """Move the new file to `path`. With `sync`, its content and name survive a power cut."""
         self.file.flush()
         if sync:
             system.sync_file(self.file.fileno())
@@ -54,7 +54,7 @@ class FileReplacement:
 def replace_file(
     path: Path, data: bytes, *, part: Path | None = None, private: bool = False, sync: bool = True
 ) -> None:
-    """Write a file whole or not at all; see `FileReplacement`."""
+    """Write a file completely or not at all; see `FileReplacement`."""
     with FileReplacement(path, part=part, private=private) as replacement:
         replacement.file.write(data)
         replacement.commit(sync=sync)

@@ -7,7 +7,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step, joined
 
 
 class DomainError(Exception):
-    """An act that failed for a reason that the user can understand.
+    """A failure with a reason that the user can understand.
 
     `code` is stable (`pkn_protocol.control.errors.ErrorCode`, or a finer one of a captured source). `message`
     says in one line what is wrong. `hint` says what to do: a plain sentence that fits every face, a step that
@@ -28,7 +28,7 @@ class DomainError(Exception):
         self.candidates = candidates
 
     def body(self) -> ErrorBody:
-        """The error as the control API shows it."""
+        """Return the error as the control API shows it."""
         if not isinstance(self.hint, Notice) or (next_step := self.hint.next_step) is None:
             return ErrorBody(self.code, self.message, self.hint, self.candidates)
         return ErrorBody(
@@ -36,12 +36,12 @@ class DomainError(Exception):
         )
 
     def line(self) -> str:
-        """The error in one sentence."""
+        """Return the message and the hint in one line."""
         return joined(self.message, self.hint)
 
 
 def summarise_error(error: BaseException) -> DomainError:
-    """Word any error for an alert. The result holds no frames, and quotes none of the user's texts."""
+    """Turn any error into a `DomainError` for an alert, without frames or any of the user's texts."""
     default_hint = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]

@@ -9,7 +9,7 @@ P = ParamSpec("P")
 
 
 class Listeners(Generic[P]):
-    """Functions that hear of an event one after the other, so lower wings first."""
+    """The callbacks of one event. They run in the order in which they were added, so lower wings first."""
 
     def __init__(self, *initial: Callable[P, Awaitable[None] | None]) -> None:
         self._listeners = list(initial)

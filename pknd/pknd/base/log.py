@@ -36,7 +36,7 @@ FieldValue = (
 # A line stays readable, and a peer cannot fill the disk through one field.
 MAX_FIELD_CHARS = 512
 MAX_TRACEBACK_CHARS = 16 * 1024
-# What `pkn log` can show of this run, and what a slow follower may lag behind.
+# The number of this run's events that `pkn log` can show, and by which a slow follower may lag behind.
 MAX_HISTORY_EVENTS = 1_000
 # pknd.log and its predecessors take at most 4 × 4 MiB.
 MAX_FILE_BYTES = 4 * 1024 * 1024
@@ -68,7 +68,7 @@ def event(name: str, /, level: LogLevel = LogLevel.INFO, **fields: FieldValue) -
 
 
 def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
-    """Log an unexpected exception at error level in one line; returns its id in the log.
+    """Log an unexpected exception at error level in one line, and return its id in the log.
 
     The traceback follows in a line of its own at debug level.
     """
@@ -79,7 +79,7 @@ def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
 
 
 def debug_traceback(error: BaseException, /, **fields: FieldValue) -> None:
-    """Log where an exception came from, at debug level."""
+    """Log an exception's traceback at debug level."""
     if _LOGGER.isEnabledFor(logging.DEBUG):
         _LOGGER.debug("traceback", extra={_FIELDS_ATTRIBUTE: fields | {"traceback": _traceback_text(error)}})
 
@@ -114,7 +114,7 @@ def configure(
 def set_level(level: LogLevel) -> None:
     """Change the lowest level that is logged, while running.
 
-    Libraries are heard from warnings on, and from debug on only when everything is.
+    Libraries log only warnings and errors, unless the level is debug.
     """
     number = _LEVEL_NUMBERS[level]
     _LOGGER.setLevel(number)
@@ -125,7 +125,7 @@ class LogHistory:
     """The newest events of this run, as the control API gives them."""
 
     async def alerts(self) -> list[Alert]:
-        """Name unexpected errors. Those of background work reach the user in no other way."""
+        """Return an alert if errors were logged. Those of background work reach the user in no other way."""
         names = [
             entry.event
             for entry in _HISTORY.newest(MAX_HISTORY_EVENTS, None)
@@ -135,7 +135,7 @@ class LogHistory:
         return [Alert("errors-in-log", text)] if names else []
 
     async def entries(self, *, lines: int, follow: bool) -> AsyncGenerator[LogEntry, None]:
-        """Give the newest `lines` events, oldest first; then, with `follow`, each new one.
+        """Yield the newest `lines` events, oldest first; then, with `follow`, each new one.
 
         A follower that falls `MAX_HISTORY_EVENTS` behind misses the events that did not fit.
         """
@@ -155,6 +155,8 @@ _Follower = tuple[asyncio.AbstractEventLoop, "asyncio.Queue[LogEntry]"]
 
 
 class _HistoryHandler(logging.Handler):
+    """Log handler that keeps the newest events in memory, and passes new ones to followers."""
+
     def __init__(self) -> None:
         super().__init__()
         self._entries: deque[LogEntry] = deque(maxlen=MAX_HISTORY_EVENTS)
@@ -172,6 +174,7 @@ class _HistoryHandler(logging.Handler):
                 loop.call_soon_threadsafe(_put_unless_full, queue, entry)
 
     def newest(self, lines: int, follower: _Follower | None) -> list[LogEntry]:
+        """Return the newest events. `follower`, if given, is subscribed to all later ones."""
         with self._lock:
             if follower is not None:
                 self._followers.append(follower)
@@ -219,7 +222,7 @@ class _Formatter(logging.Formatter):
 
 
 def _split_record(record: logging.LogRecord) -> tuple[str, LogLevel, dict[str, str]]:
-    """The event's name, level and fields as text; what comes from a library is made to fit."""
+    """Return a log record's event name, level and fields as text. A library's record gets the same form."""
     event_fields: dict[str, FieldValue] | None = getattr(record, _FIELDS_ATTRIBUTE, None)
     name = record.msg if event_fields is not None else "library"
     fields: dict[str, str] = {}
@@ -286,14 +289,14 @@ def _format_logfmt(record: logging.LogRecord) -> str:
 
 
 def _quote_value(value: str) -> str:
-    """A logfmt value: bare where that is safe, else quoted; what is not printable escaped, bidi marks too."""
+    """Quote a logfmt value unless it is safe as it is. Escape unprintable characters, bidi marks too."""
     if value.isprintable() and _UNQUOTED_VALUE.fullmatch(value):
         return value
     return '"' + "".join(_escape_character(character) for character in value) + '"'
 
 
 def escape_unprintable(text: str) -> str:
-    """`text` with everything that is not printable escaped: safe as one line on a terminal."""
+    """Escape all unprintable characters, so that the text is safe as one line on a terminal."""
     return "".join(
         character if character.isprintable() else _escape_character(character) for character in text
     )

@@ -1,4 +1,4 @@
-"""Bounded memory of results that are costly to compute again."""
+"""A bounded cache for results that are costly to compute again."""
 
 from __future__ import annotations
 
@@ -22,10 +22,9 @@ class _Entry(NamedTuple):
 
 
 class Memo:
-    """Results by key, for any thread, until the next erasure.
+    """A thread-safe LRU cache of results, which every erasure empties.
 
-    The least recently used results go first. `max_size` counts characters if `store` gets them, or else
-    entries.
+    `max_size` counts characters if `Slot.store` gets them, or else entries.
     """
 
     def __init__(self, max_size: int) -> None:
@@ -35,7 +34,7 @@ class Memo:
         register(self)
 
     def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
-        """Look up a result. One that was kept with another `stamp` is out of date."""
+        """Look up a result, and return its slot. A result that was stored with another `stamp` is stale."""
         with self._lock:
             entry, clear_count = self._entries.get(key), self._clear_count
 
@@ -57,12 +56,13 @@ class Memo:
 
 
 class Slot(Generic[T]):
-    """The place of one result. `value` is None while it has to be computed."""
+    """The cache's place for one result. `value` is None if the result has to be computed."""
 
     def __init__(self, value: T | None, put: Callable[[T, int], None]) -> None:
         self.value = value
         self._put = put
 
     def store(self, value: T, chars: int | None = None) -> T:
+        """Cache a result of `chars` characters, and return it."""
         self._put(value, 1 if chars is None else chars + _ENTRY_OVERHEAD_CHARS)
         return value

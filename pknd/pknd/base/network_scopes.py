@@ -11,11 +11,11 @@ _LOCAL_DOMAINS = (
 )
 """Endings that no public registry gives out, and that routers and companies use."""
 _NAT64 = ipaddress.ip_network("64:ff9b::/96")
-"""Its last 32 bits are an IPv4 address (RFC 6052)."""
+"""The NAT64 prefix. The last 32 bits of such an address are an IPv4 address (RFC 6052)."""
 
 
 class NetworkScope(IntEnum):
-    """A place that is nearer has a larger number."""
+    """The kind of network that an address is in. A nearer network has a larger number."""
 
     INTERNET = 0
     PRIVATE_NETWORK = 1

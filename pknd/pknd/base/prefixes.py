@@ -1,4 +1,4 @@
-"""The common beginning of texts. Python 3.15 deprecates its own function for that."""
+"""The common prefix of texts. Python 3.15 deprecates its own function for that."""
 
 from __future__ import annotations
 

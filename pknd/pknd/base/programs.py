@@ -13,10 +13,10 @@ from typing import IO
 from pkn_system import system
 
 _USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
-"""A daemon that starts at login may lack them in its PATH."""
+"""Folders of installed programs, which the PATH of a daemon that starts at login may lack."""
 _CHUNK_BYTES = 65536
 _DRAIN_SECONDS = 3.0
-"""Time to read the rest after a program's end. One that it has started may hold the pipe for good."""
+"""Time to read the remaining output after a program's end. Its own child may hold the pipe for good."""
 
 
 def find_program(name: str, *windows_folders: str) -> str | None:

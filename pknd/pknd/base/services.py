@@ -1,4 +1,4 @@
-"""Results of services that are no shapes of the control API."""
+"""Result types of services that are not part of the control API."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Upload:
-    """File of a note that is signed. It is stored with that note, or else by `publish`."""
+    """A note's file, signed but not yet stored. It is stored with that note, or else by `publish`."""
 
     item: str
     size: int
@@ -20,8 +20,11 @@ class Upload:
 
 @value_class
 class PayloadContent:
-    """An item's content of `size` bytes: `chunks` gives exactly those from `start` on, before `end` (None:
-    the end), each chunk verified; `name` a file name."""
+    """A stream of an item's content, or of a byte range of it.
+
+    `size` counts the complete content. `chunks` yields exactly the bytes from `start` to before `end`, or to
+    the content's end if that is None. Each chunk is verified. `name` is a file name.
+    """
 
     media_type: str
     size: int
@@ -33,7 +36,7 @@ class PayloadContent:
 
 @value_class
 class QueryUpdate:
-    """The result so far; `final` on the last one, and only there."""
+    """A query's result so far. Only the last update is `final`."""
 
     result: QueryResult
     final: bool

@@ -1,4 +1,4 @@
-"""Sizes in the units of settings. `pkn_protocol.amounts` words all others."""
+"""Parsing and formatting of sizes in the units of settings. `pkn_protocol.amounts` formats all others."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _SIZE_PATTERN = re.compile(r"([0-9]{1,18})(?:\.([0-9]{1,3}))?\s*([A-Za-z]{0,3})"
 
 
 def parse_size(text: str) -> int:
-    """Bytes of a size such as `10 GiB`, `500MB` or `1.5 TiB`.
+    """Return the bytes of a size such as `10 GiB`, `500MB` or `1.5 TiB`.
 
     Raises:
         ValueError: it is not a size.
@@ -29,7 +29,7 @@ def parse_size(text: str) -> int:
 
 
 def format_size(size: int) -> str:
-    """A size in the greatest binary unit that says it exactly."""
+    """Format a size in the greatest binary unit that expresses it exactly."""
     for unit, name in _BINARY_UNITS:
         if size >= unit and size % unit == 0:
             return f"{size // unit} {name}"
@@ -37,7 +37,7 @@ def format_size(size: int) -> str:
 
 
 def rounded_size(size: int) -> str:
-    """Round a size that is compared with a setting.
+    """Format a size in binary units with one decimal, for comparison with a setting.
 
     Stored feed entries have this form too: another one would make new versions of them.
     """

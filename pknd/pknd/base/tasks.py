@@ -16,17 +16,20 @@ T = TypeVar("T")
 Loop = Callable[[], Awaitable[None]]
 
 BACKOFF_SECONDS = 5.0
-"""Pause before a failed loop starts again: a full disk stays full for a while."""
+"""First delay before a failed loop starts again. A full disk stays full for a while."""
 _MAX_BACKOFF_SECONDS, _MAX_EXPECTED_BACKOFF_SECONDS = 300.0, 40.0
-"""The pause doubles up to these. The user can end an expected error, and then waits for the work."""
+"""The backoff doubles up to these limits.
+
+That of an expected error is shorter, because the user can remove the cause and then waits for the work.
+"""
 _FAILURES_FOR_ALERT = 3
 _MIN_STABLE_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
-"""Work counts as sound once it has run for twice as long as it took to fail, within these bounds."""
+"""Work counts as stable once it has run for twice as long as it took to fail, within these bounds."""
 _log_failure = partial(log.failure, "daemon.task_failed")
 
 
 class FailureStreak(NamedTuple):
-    """Failures of one piece of work in a row. The times are the event loop's."""
+    """Consecutive failures of one piece of work. The times are the event loop's."""
 
     name: str
     error: DomainError
@@ -39,7 +42,7 @@ class FailureStreak(NamedTuple):
 
 
 STREAKS = ContextVar[dict[object, FailureStreak]]("STREAKS")
-"""The failing work of this daemon. All its tasks inherit the dictionary."""
+"""The failure streaks of this daemon. All its tasks inherit the dictionary."""
 
 
 def record_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
@@ -53,10 +56,9 @@ def record_failure(name: str, error: Exception, seconds: float = 900, *, key: ob
 
 
 async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKOFF_SECONDS) -> None:
-    """Run a loop until it returns. Restart it when it fails, ever more slowly, and tell the user.
+    """Run a loop until it returns. If it fails, restart it with a growing backoff, and alert the user.
 
-    An error of one part must not end the others. What is stored is not at risk, and a later turn does the
-    work.
+    An error in one part must not end the others. Stored data is not at risk, and a later run does the work.
     """
     clock, key, backoff = asyncio.get_running_loop().time, object(), 0.0
     try:
@@ -87,7 +89,10 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
 
 
 class Tasks:
-    """Running tasks. `on_error` gets their errors; it is None where those who await a task report them."""
+    """A set of background tasks that can be stopped together.
+
+    `on_error` gets their errors. Pass None if the callers that await a task report its error.
+    """
 
     def __init__(self, on_error: Callable[[BaseException], object] | None = _log_failure) -> None:
         self._on_error = on_error
@@ -104,7 +109,7 @@ class Tasks:
         return task
 
     async def stop(self, *, grace: float = 0, timeout_s: float | None = None) -> None:
-        """Cancel what still runs after `grace` seconds, and wait for its end, at most `timeout_s` seconds."""
+        """Cancel the tasks that still run after `grace` seconds, and wait up to `timeout_s` for their end."""
         if grace and self._running:
             await asyncio.wait(self._running, timeout=grace)
         # A task may begin another while it ends.

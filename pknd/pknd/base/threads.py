@@ -19,8 +19,10 @@ def background_threads(count: int, name: str) -> ThreadPoolExecutor:
 
 
 async def wait_for_thread(future: asyncio.Future[Any]) -> None:
-    """Wait until a thread's work ends, even if the caller is cancelled: the thread uses its files until
-    then."""
+    """Wait until a thread's work ends, even if the caller is cancelled.
+
+    The thread uses the caller's files until then. The cancellation is raised afterwards.
+    """
     cancelled = False
     while not future.done():
         try:
@@ -43,7 +45,7 @@ def threadsafe_callback(listener: Callable[[], None]) -> Callable[[], None]:
 
 
 def release_free_memory() -> None:
-    """Give the heap's free memory back to the system. Without glibc only Python's own go back."""
+    """Give the heap's free memory back to the system. Without glibc, only Python's own memory goes back."""
     # A single object in the interpreter's caches or free lists keeps an arena of 1 MiB.
     (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()
     gc.collect()

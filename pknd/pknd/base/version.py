@@ -15,7 +15,7 @@ PEER_AGENT = f"pkn/{VERSION}"
 
 
 def _installation_stamp() -> tuple[int, bool] | None:
-    """Tell installations apart, also those of one version: each writes this file anew."""
+    """Return a stamp that tells installations apart, even of one version: each writes this file again."""
     try:
         return Path(__file__).stat().st_mtime_ns, Path(sys.executable).exists()
     except OSError:
@@ -26,7 +26,10 @@ _STAMP_AT_START = _installation_stamp()
 
 
 def program_replaced_error() -> DomainError | None:
-    """Report that the program on disk is no longer the running one. Parts that load late then fail."""
+    """Return an error if the program on disk is no longer the running one, or else None.
+
+    Parts that load late then fail.
+    """
     if _installation_stamp() == _STAMP_AT_START:
         return None
     text = f"pkn was updated or removed while version {VERSION} runs, so parts of it may fail"
@@ -36,6 +39,6 @@ def program_replaced_error() -> DomainError | None:
 
 
 def release_numbers(text: str) -> tuple[int, ...]:
-    """Read a release such as 0.5.0 for comparisons. Any other text, also a pre-release, gives no numbers."""
+    """Parse a release such as 0.5.0 for comparisons. Any other text, also a pre-release, gives no numbers."""
     match = re.fullmatch(r"\.".join(["(0|[1-9][0-9]{0,3})"] * 3), text)
     return tuple(map(int, match.groups())) if match else ()

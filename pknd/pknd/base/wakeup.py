@@ -1,4 +1,4 @@
-"""The wake-up of a loop that works in turns."""
+"""The signal that wakes a background loop for its next pass."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from contextlib import suppress
 
 
 class Wakeup:
-    """Wakes one loop. Any number of wake-ups during a turn cause one more turn."""
+    """A signal that wakes one loop. Any number of wake-ups during a pass cause one more pass."""
 
     def __init__(self) -> None:
         self._event = asyncio.Event()
@@ -19,9 +19,9 @@ class Wakeup:
         return self._event.is_set()
 
     async def wait(self, seconds: float | None = None, *, debounce: float = 0) -> bool:
-        """Wait for a wake-up, at most `seconds`, and return whether one came.
+        """Wait at most `seconds` for a wake-up, and return whether there was one.
 
-        It then waits `debounce` seconds more, so that a burst causes one turn.
+        It then waits `debounce` seconds more, so that a burst causes only one pass.
         """
         with suppress(TimeoutError):
             # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.

@@ -1,8 +1,9 @@
 """Child processes that answer requests, one at a time.
 
-A message is a letter, a length (4 bytes, big-endian) and so many bytes. The daemon sends `REQUEST`, and the
-child ends its turn with `DONE`. A child that reads foreign files may have been taken over: decode its replies
-strictly, and never unpickle them. A child ends with its input, so also when the daemon is killed.
+A message is a letter for its kind, a length (4 bytes, big-endian) and that many bytes. The daemon sends
+`REQUEST`, and the child's last message is `DONE`. A child that reads foreign files may have been taken over:
+decode its replies strictly, and never unpickle them. A child ends with its input, so also when the daemon is
+killed.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ ONE_THREAD_ENVIRONMENT = dict.fromkeys(
 )
 """Environment that keeps a child's numeric libraries on one core."""
 _EXIT_SECONDS = 1.0
-"""Between the closing of a child's pipes and its exit status."""
+"""Longest wait for a child's exit status after its pipes have closed."""
 
 
 class WorkerFailed(Exception):
@@ -39,7 +40,7 @@ class WorkerFailed(Exception):
 
 
 class ProcessKilled(WorkerFailed):
-    """Another process ended the child, as the kernel does when memory runs out. Its input may be sound."""
+    """Another process ended the child, as the kernel does when memory runs out. Its input may be valid."""
 
     def __init__(self) -> None:
         super().__init__("the process was killed, perhaps for lack of memory")
@@ -99,11 +100,11 @@ class Pipes:
 
 
 OnMessage = Callable[[Pipes, bytes, bytes], None]
-"""Handler of a child's messages before `DONE`; it gets the letter and the bytes."""
+"""Handler of a child's messages before `DONE`. It gets the pipes, the message's kind and its bytes."""
 
 
 class Worker:
-    """A module that runs as a child from the first request on, and again after it has ended.
+    """A module that runs as a child process. A request starts it, also after it has ended.
 
     The child is killed when a request takes more than `seconds`, or none comes for `idle_seconds`. A request
     that starts the child has `start_seconds` more. The environment is empty unless one is given.
@@ -141,10 +142,7 @@ class Worker:
             self._ensure_child().kill_at(time.perf_counter() + self._idle_seconds)
 
     def ask(self, request: bytes, on_message: OnMessage | None = None, *, timeout_factor: float = 1) -> bytes:
-        """Return the child's reply, or raise `WorkerFailed`.
-
-        `timeout_factor` multiplies the time that it gets.
-        """
+        """Return the child's reply, or raise `WorkerFailed`. `timeout_factor` multiplies its time limit."""
         with self._lock:
             seconds = timeout_factor * self._request_seconds + (0 if self.pid else self._start_seconds)
             deadline = time.perf_counter() + seconds
@@ -177,7 +175,7 @@ class Worker:
                     raise
 
     def cache_clear(self) -> None:
-        """Pass an erasure on to the child, after its present request. This alone does not block."""
+        """Make the child empty its caches after its current request. Unlike the rest, this does not block."""
         if self._child is not None and not self._must_clear_caches:
             self._must_clear_caches = True
             threading.Thread(target=self._send_clear_caches, name="pkn-forget", daemon=True).start()
