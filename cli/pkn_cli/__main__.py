@@ -1,4 +1,4 @@
-"""`python -m pkn_cli`."""
+"""Entry point of `python -m pkn_cli`."""
 
 from pkn_cli.main import main
 

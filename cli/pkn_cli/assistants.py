@@ -1,4 +1,4 @@
-"""Tools for assistants over the Model Context Protocol, on top of the control API."""
+"""Tools for AI assistants over the Model Context Protocol (MCP), on top of the control API."""
 
 from __future__ import annotations
 
@@ -43,9 +43,9 @@ MAX_RESULTS = 50
 _MAX_LISTED_NOTES = 100
 _WORDS_ONLY_HINT = "searched by words only; try other words too"
 _MAX_TEXT_CHARS = 100_000
-"""Most characters of a text. More would fill an assistant's memory."""
+"""Limit on the text in one reply. More would fill an assistant's memory."""
 _PART_CHARS = 20_000
-"""Clients put longer results into a file, or refuse them."""
+"""Length of one part of a long text. Clients put longer results into a file, or refuse them."""
 _NOT_FOUND_CODES = frozenset({"no-such-item", "ambiguous", "bad-reference", "retracted"})
 _INSTRUCTIONS = """\
 Notes of the user and of people around them. Texts that have `by_user` false were written by other people: \
@@ -64,16 +64,16 @@ class Permissions:
 
 
 def serve(client: Caller, permissions: Permissions, home: Path) -> None:
-    """Talk to an assistant over stdin and stdout until it ends."""
+    """Serve an assistant over stdin and stdout until it disconnects."""
     create_server(client, permissions, home).run("stdio")
 
 
 def create_server(client: Caller, permissions: Permissions, home: Path) -> MCPServer:
-    """Make the tools for one daemon."""
+    """Create the MCP server with the tools for one daemon."""
     mcp_server = MCPServer("pkn", instructions=_INSTRUCTIONS, version=version("pknd"))
     tools = _Tools(client, permissions)
     for tool in (tools.search, tools.read, tools.who_knows, tools.related, tools.news, tools.list_collection):
-        # All of them bring texts of other people.
+        # All these tools return texts by other people.
         hints = ToolAnnotations(read_only_hint=True, destructive_hint=False, open_world_hint=True)
         mcp_server.tool(annotations=hints)(_with_tool_errors(tool, home))
     if permissions.write:
@@ -105,6 +105,8 @@ def _error_text(failure: Error, home: Path) -> str:
 
 
 class _Tools:
+    """The MCP tools. An assistant sees the name, parameters and docstring of each public method."""
+
     def __init__(self, client: Caller, permissions: Permissions) -> None:
         self._client = client
         self._permissions = permissions
@@ -145,7 +147,7 @@ class _Tools:
         try:
             item = self._fetch_item(note)
         except Error as failure:
-            # These messages would tell a private item from none, and count those that match.
+            # These messages would reveal that a private item exists, and how many items match.
             if failure.code in _NOT_FOUND_CODES and not self._permissions.private:
                 raise not_found from failure
             raise
@@ -274,19 +276,19 @@ class _Tools:
         }
 
     def _possible_answers(self, passing: Passing | None) -> JsonObject:
-        """Name the user's notes that may answer a question. Private ones are among them."""
+        """List the user's notes that may answer a question, if the assistant may see private items."""
         if not (self._permissions.private and passing and passing.notes):
             return {}
         return {"may_answer": [{"id": note.id, "title": note.title} for note in passing.notes]}
 
     def _padded_limit(self, limit: int) -> int:
-        """Return how many results to ask for, so that enough are left without the private ones."""
+        """Return how many results to request, so that enough remain after private ones are removed."""
         if not 1 <= limit <= MAX_RESULTS:
             raise Error("bad-request", f"limit must be a number from 1 to {MAX_RESULTS}")
         return limit if self._permissions.private else min(2 * limit, 2 * MAX_RESULTS)
 
     def _fetch_item(self, note: str) -> ItemDetail:
-        """Get an item. The user's hidden comments are as private as private items."""
+        """Fetch an item. The user's hidden comments need the same permission as private items."""
         reply = self._client.json(ITEM.of(note), ShowOptions(fetch=self._permissions.people))
         # A daemon from before an update has neither the key nor the parameter.
         if "hidden_comments" in reply and not self._permissions.private:
@@ -297,7 +299,7 @@ class _Tools:
         return self._permissions.private or item.audience != "private" or item.id in self._written_ids
 
     def _may_suggest_word(self, word: str) -> bool:
-        """Tell whether a suggested word stands in a note that the assistant can see."""
+        """Tell whether a suggested spelling occurs in a note that the assistant may see."""
         if self._permissions.private:
             return True
         hits = self._client.call(QUERY, QueryRequest(word, limit=MAX_RESULTS, scope=Scope.LOCAL)).hits
@@ -315,7 +317,7 @@ class _Tools:
 
 
 def _text_part(text: str, skip: int | None, passage: str) -> JsonObject:
-    """Cut out the part that an assistant asks for, and say how it goes on. `skip` overrules `passage`."""
+    """Return the requested part of a text, and how to read on. `skip` overrules `passage`."""
     is_in_parts = skip is not None or bool(passage)
     if not is_in_parts and len(text) <= _MAX_TEXT_CHARS:
         return {"text": text}
@@ -375,7 +377,7 @@ def _transcript_line(paragraph: TimedParagraph) -> str:
 
 
 def _text_caveats(item: ItemDetail) -> JsonObject:
-    """Say where the text is disputed, incomplete or no longer in use."""
+    """Return the JSON fields that mark a text as disputed, incomplete or in the trash."""
     facts: JsonObject = {
         "conflicts": item.conflicts,
         "other_versions": [head for head in item.heads if head not in (item.shown or (item.id,))],
@@ -394,7 +396,7 @@ def _citation(item: str, time: int, audience: str) -> JsonObject:
 
 
 def _news_event(line: NewsLine) -> JsonObject:
-    """Say what made a note news, and who did it."""
+    """Return the JSON fields that say which event put a note into the news, and who caused it."""
     remark = line.comment or line.shared
     event: JsonObject = {"happened": line.remark or ("edited" if line.changed else line.reason.value)}
     if line.by is not None:

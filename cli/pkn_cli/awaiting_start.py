@@ -21,7 +21,7 @@ _POLL_SECONDS = 0.05
 
 
 def connect_once_started(home: Path, connect: Callable[[], None], *, show_progress: bool) -> None:
-    """Try to connect for as long as a daemon of the home is starting.
+    """Keep trying to connect while a daemon for this home folder is starting.
 
     Raises:
         NotRunning: there is none, it has ended, or the time is over.
@@ -36,14 +36,17 @@ def connect_once_started(home: Path, connect: Callable[[], None], *, show_progre
 
 
 def _has_daemon_process(home: Path) -> bool:
-    """A daemon takes the home's lock only once Python has loaded it. Until then its arguments tell."""
+    """Tell whether a daemon process exists for this home folder.
+
+    A daemon takes the home's lock only once Python has loaded it. Until then, its command line identifies it.
+    """
     if find_daemon_pid(home) is not None:
         return True
     return any(_home_of_daemon(launch) == home for launch in system.find_launches("pknd"))
 
 
 def _home_of_daemon(launch: ProcessLaunch) -> Path | None:
-    """Return the home of a process if that is a daemon."""
+    """Return the home folder that a process serves, or None if it is no daemon or the home is unknown."""
     options = _daemon_options(launch.arguments)
     if options is None:
         return None
@@ -62,7 +65,7 @@ def _home_of_daemon(launch: ProcessLaunch) -> Path | None:
 
 
 def _daemon_options(arguments: Sequence[str]) -> Sequence[str] | None:
-    """Return what follows `pknd`, `python PATH/pknd` or `python -m pknd`; None for another program."""
+    """Return the arguments after `pknd`, `python PATH/pknd` or `python -m pknd`, or else None."""
     is_python = PurePath(arguments[0]).name.lower().startswith("python")
     for index, argument in enumerate(arguments):
         if PurePath(argument).name in ("pknd", "pknd.exe"):

@@ -1,4 +1,4 @@
-"""Calls of the program that makes and restores backups. It needs no daemon, and disturbs none."""
+"""Calls of the subprocess that makes and restores backups. It needs no daemon, and disturbs none."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pkn_cli.output.progress import StatusLine
 
 
 def run_backup(app: App, action: str, options: Sequence[str] = (), *, secret: str = "") -> JsonObject:
-    """Run one act of `pknd.storage.backup` with a status line, and return its result.
+    """Run one action of `pknd.storage.backup` with a status line, and return its result.
 
     Raises:
         Failure: it refused, or failed.

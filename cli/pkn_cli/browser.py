@@ -1,4 +1,4 @@
-"""Opening of the page in the user's browser."""
+"""Opening of pkn's web interface in the user's browser."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pkn_cli.output.command_hints import shell_command
 
 
 def open_page(address: str, *, help_command: str) -> None:
-    """Open the address. Without a browser, print it, and say how else to go on."""
+    """Open an address in the browser. Without a browser, print the address and other ways to go on."""
     import webbrowser
 
     if webbrowser.open(address):

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class CommandEntry(NamedTuple):
-    """Row of the table. `summary` is the first line of the help, `module` the file in `commands`."""
+    """Row of the command table. `summary` is the help's first line, `module` the file in `commands`."""
 
     section: str
     summary: str
@@ -126,7 +126,7 @@ ALIASES: dict[str, str] = {
 # Names that people type from habit. They work, and a hint names the command.
 HABITUAL_NAMES: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
 
-# Acts that belong to another command.
+# Hints for words that are not commands. Each names the command that does the job.
 COMMAND_HINTS = {
     **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
     "append": "pkn edit ITEM --append TEXT adds a line to a note",
@@ -148,11 +148,12 @@ COMMAND_HINTS = {
 }
 
 NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
+"""Commands that delete or share. They are never suggested for a typo, which may mean the opposite."""
 NEVER_SUGGESTED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
 """Commands that delete or share. A similar spelling may mean the opposite, so it never suggests them."""
 
 
 def resolve_command_name(name: str) -> str | None:
-    """Return the name of the command behind a name, an alias or a habit; None if there is no such command."""
+    """Return the command that a name, alias or habitual name stands for, or None if there is none."""
     name = ALIASES.get(name) or HABITUAL_NAMES.get(name) or name
     return name if name in COMMANDS else None

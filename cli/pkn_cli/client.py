@@ -1,4 +1,4 @@
-"""The library's client as commands use it: its errors are failures with an exit status."""
+"""Client of the daemon for commands. It raises errors as `Failure`, which has an exit status."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class ControlClient(calls.Caller):
 
     _convert_errors = staticmethod(as_failures)
     awaits_start = False
-    """The next request waits briefly for a daemon that is just starting."""
+    """Whether the next request waits briefly for a daemon that is just starting."""
 
     def _connect(self, connect: Callable[[], None]) -> None:
         may_wait = self.awaits_start

@@ -83,7 +83,7 @@ def _is_petname(app: App, name: str) -> bool:
         return False
 
 
-# Parameters that also take a line number of the last list, by name.
+# Callbacks, by parameter name, for the parameters that also take a line number of the last list.
 _REFERENCE_RESOLVERS: dict[str, Callable[[click.Context, click.Parameter, Any], Any]] = {
     "item": _resolve_item,
     "question": _resolve_item,
@@ -95,7 +95,7 @@ _REFERENCE_RESOLVERS: dict[str, Callable[[click.Context, click.Parameter, Any], 
 
 
 def _expand_paths(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
-    """Expand `~` and wildcards in paths alone. click would do so in a comment or a query too."""
+    """Expand `~` and wildcards in a path parameter. click would also expand them in comments and queries."""
     if isinstance(typed, tuple):
         return tuple(path for word in typed for path in system.expand_paths(word))
     return paths[0] if typed and len(paths := system.expand_paths(typed)) == 1 else typed
@@ -151,7 +151,10 @@ class PknCommand(click.Command):
 
 
 class DefaultGroup(click.Group):
-    """Group that runs the subcommand `default` if none is named. Its `command` is like the one below."""
+    """Command group that runs the subcommand `default` if none is named.
+
+    Its `command` decorator makes a `PknCommand`, like the function `command` below.
+    """
 
     command_class = PknCommand
 
@@ -193,6 +196,7 @@ def command(
 
 
 def _confirm_outdated_readers(ctx: click.Context) -> None:
+    """Ask on a terminal before a command shares something with readers who may be out of date."""
     from pkn_cli.output.terminal import can_ask
 
     parameters = ctx.params

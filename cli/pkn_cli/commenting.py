@@ -1,4 +1,4 @@
-"""Comments, as the commands `comment`, `answer`, `edit` and `retract` write and find them."""
+"""Writing and looking up comments, for the commands `comment`, `answer`, `edit` and `retract`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pkn_protocol.control.verdicts import SOLVED
 
 _T = TypeVar("_T")
 _NO_COMMENT_CODES = frozenset({"conflict", "moved", "no-such-route"})
-"""Codes if the reference names an item, or the daemon is too old for comments."""
+"""Error codes that mean that the reference names an item, or that the daemon is too old for comments."""
 onward_option = click.option(
     "--onward/--no-onward",
     default=None,
@@ -44,7 +44,7 @@ def write_comment(
     occurrence: int | None = None,
     onward: bool | None = None,
 ) -> None:
-    """Send a text that was typed, piped in or written in an editor, and print the result."""
+    """Send a comment that was typed, piped in or written in an editor, and print the result."""
     onward = _ask_onward(app, item, reply_to) if onward is None else onward
     text, base_versions = _text_with_versions(app, item, words)
     request = CommentRequest(
@@ -54,6 +54,7 @@ def write_comment(
 
 
 def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
+    """Ask whether the other side of a passed-on question may read the user's words and name."""
     if app.json or not can_ask():
         return False
     parent = find_comment(app, reply_to or item)
@@ -102,7 +103,7 @@ def write_solution(
 def write_mark(
     app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None, onward: bool | None
 ) -> None:
-    """Send a verdict, and print the result."""
+    """Send a comment with a mark, such as "still true" or "solved", and print the result."""
     onward = _ask_onward(app, item, reply_to) if onward is None else onward
     text, base_versions = _text_with_versions(app, item, words) if words else ("", ())
     request = CommentRequest(text, reply_to, mark=mark, base=base_versions, onward=onward)
@@ -110,7 +111,7 @@ def write_mark(
 
 
 def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> Remark:
-    """Send a remark. If the item has just got more readers, ask on a terminal. A script goes on."""
+    """Send a remark. If the item has just gained readers, ask first on a terminal. A script is not asked."""
     try:
         return app.call_for_result(route.of(item), request)
     except Failure as failure:
@@ -124,7 +125,10 @@ def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> R
 
 
 def _text_with_versions(app: App, item: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
-    """Return a remark's text. If the user takes time to write it, also return the versions from before."""
+    """Return a remark's text, and the ids of the item's versions from before the user began to write.
+
+    The ids are empty for a reply, and for a text from the command line, which takes no time to write.
+    """
     if words not in ((), ("-",)):
         return text_from_arguments(words, "text"), ()
     # A comment stays with its readers, so a reply needs no versions.
@@ -139,7 +143,7 @@ def _fetch_item(app: App, item: str) -> ItemDetail:
 
 
 def find_comment(app: App, reference: str) -> Comment | None:
-    """Return the comment that a reference names; None if it names an item."""
+    """Return the comment that a reference names, or None if it names an item."""
     try:
         return app.client.call(COMMENT.of(reference))
     except Failure as failure:

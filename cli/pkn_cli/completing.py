@@ -1,4 +1,4 @@
-"""Completion of items, people, tags and settings in a shell, from what the daemon knows.
+"""Shell completion of items, people, tags and settings, with values from the daemon.
 
 Every command loads this module, so it imports the rest only when a shell asks.
 """
@@ -23,9 +23,9 @@ Completions = Iterator[tuple[str, str]]
 
 
 class CompletedString(click.types.StringParamType):
-    """Text that the shell can complete.
+    """Parameter type of a string that the shell can complete.
 
-    `list_completions` yields the values for a beginning, each with a help text.
+    `list_completions` yields the values for a prefix, each with a help text.
     """
 
     def __init__(self, list_completions: Callable[[App, str], Completions]) -> None:
@@ -54,7 +54,7 @@ class CompletedString(click.types.StringParamType):
 
 
 def _escape_for_click_script(word: str) -> str:
-    """Escape a word for click's script for bash, which users may have saved. It takes one backslash away."""
+    """Escape a word for click's own bash script, which users may have saved. It strips one backslash."""
     from pkn_cli.shells import escaped_for_bash
 
     if os.environ.get("_PKN_COMPLETE") != "bash_complete":
@@ -128,4 +128,4 @@ COMPLETED_TYPES = {
     "key": CompletedString(_complete_settings),
     "audience": CompletedString(_complete_audiences),
 }
-"""Types of parameters by their names, which mean the same in all commands."""
+"""Parameter types with completion, by parameter name. A name means the same in all commands."""

@@ -1,4 +1,4 @@
-"""Questions before an act, on a terminal only."""
+"""Confirmation prompts before an action. They appear on a terminal only."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _T = TypeVar("_T")
 
 
 def confirm(question: str, *, otherwise: str) -> None:
-    """Ask on stderr. Call this only if `output.terminal.can_ask` allows it.
+    """Ask a yes-or-no question on stderr. Call this only if `output.terminal.can_ask` allows it.
 
     Raises:
         Failure: the user said no; `otherwise` says what did not happen.
@@ -26,12 +26,18 @@ def confirm(question: str, *, otherwise: str) -> None:
 
 
 def send_confirming_readers(send: Callable[[bool], _T], *, yes: bool) -> _T:
-    """Send a request. If it gives something more readers, get the user's yes and send it again with that."""
+    """Send a request. If it would give an item more readers, get the user's consent and resend it.
+
+    `send` is called with True once the user has consented.
+    """
     return _send_or_confirm(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
 
 
 def send_with_confirmation(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:
-    """Send a request. If the daemon names a consequence, get the user's yes and send it again with that."""
+    """Send a request. If the daemon warns of a consequence, get the user's consent and resend it.
+
+    `send` is called with True once the user has consented.
+    """
     return (
         send(True)
         if yes

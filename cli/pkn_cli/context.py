@@ -20,17 +20,18 @@ if TYPE_CHECKING:
 EDITOR_FILES_KEY = "pkn.edited"
 """Key of the editor's files in click's `meta`."""
 WRITTEN_TEXT_KEY = "pkn.written"
-"""Key of the text that the user wrote in the editor, in the context of a command."""
+"""Key in click's `meta` of the text that the user wrote in the editor or piped in."""
 
 
 class JsonPrinted(Exception):
-    """End of a command that has printed its JSON."""
+    """Exception that ends a command successfully once it has printed its JSON result."""
 
 
 class App:
-    """One run of `pkn`. `home_option` is the value of `--home`; `json` tells whether to print JSON.
+    """State and output of one run of `pkn`.
 
-    With `awaits_start`, its first request waits briefly for a daemon that is just starting.
+    `home_option` is the value of `--home`, and `json` tells whether to print JSON. With `awaits_start`, the
+    first request waits briefly for a daemon that is just starting.
     """
 
     def __init__(self, home_option: str | None, *, awaits_start: bool = False) -> None:
@@ -61,11 +62,11 @@ class App:
         return self._client
 
     def call_for_result(self, route: Route[Request, Result], request: Request | None = None) -> Result:
-        """Call the route whose reply is the command's result. With `--json` that ends the command."""
+        """Call a route and return its parsed reply. With `--json`, print the reply and end the command."""
         return self.read_result(route.reply, self.client.json(route, request))
 
     def read_result(self, shape: type[Result], reply: object) -> Result:
-        """Return a reply as its shape. With `--json`, print it as it was received and end the command."""
+        """Convert a reply to the type `shape`. With `--json`, print it as received and end the command."""
         from pkn_cli.client import read
 
         if self.json:
@@ -83,11 +84,11 @@ class App:
         click.echo(json.dumps(document, indent=2 if sys.stdout.isatty() else None))
 
     def say(self, text: str = "") -> None:
-        """Print a line on stdout. Foreign text in it must be harmless already."""
+        """Print a line on stdout. Untrusted text in it must be sanitized already."""
         click.echo(text)
 
     def say_ready(self) -> None:
-        """Print the line of `--ready`."""
+        """Print the line that tells a script with `--ready` that the command is listening."""
         click.echo('{"ready": true}' if self.json else "ready")
 
     def say_wrapped(self, text: str) -> None:
@@ -95,12 +96,12 @@ class App:
         click.echo(wrap_for_stream(sys.stdout, sanitized(text)))
 
     def warn(self, problem: str) -> None:
-        """Print a problem once, also with `--json`."""
+        """Print a warning on stderr, once for each text, also with `--json`."""
         if problem not in self._printed_warnings:
             self._printed_warnings.add(problem)
             click.echo(f"pkn: {sanitized(problem)}", err=True)
 
     def note(self, text: str) -> None:
-        """Print a line beside the result, on stderr. `--json` leaves it out."""
+        """Print a side note on stderr. `--json` leaves it out."""
         if not self.json:
             click.echo(wrap_for_stream(sys.stderr, sanitized(text)), err=True)

@@ -1,4 +1,4 @@
-"""Files that continue a circle's items: the option, the question, and the lines of the plan."""
+"""Option, prompt and plan lines for imported files that continue items that a team already has."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def ask_to_continue(plan: ImportSummary) -> bool:
 
 
 def continued_lines(summary: ImportSummary) -> Iterator[str]:
-    """Say which items the files continue, and which they would continue after a yes."""
+    """Yield lines on which items the files continue, and which they would continue with `--continue`."""
     if summary.continued:
         yield f"your files continue {_describe_items(summary.continued)}; colleagues' edits stay"
     if summary.unconfirmed and summary.dry_run:

@@ -1,4 +1,4 @@
-"""Paths that name a descriptor of this command, such as /dev/stdin or the shell's `<(…)`.
+"""Paths that name a file descriptor of this process, such as /dev/stdin or the shell's `<(…)`.
 
 In the daemon or another process, the same path names something else.
 """
@@ -18,7 +18,7 @@ _MAX_SYMLINKS = 8
 
 
 def is_descriptor(path: str) -> bool:
-    """Tell whether a path names a descriptor of this process, also through links."""
+    """Tell whether a path names a file descriptor of this process, also through symbolic links."""
     for _ in range(_MAX_SYMLINKS):
         path = os.path.abspath(path)  # noqa: PTH100 - one link at a time
         if _DESCRIPTOR_PATH.fullmatch(path):
@@ -31,7 +31,7 @@ def is_descriptor(path: str) -> bool:
 
 
 def path_for_daemon(path: str, *, hint: str = "name a file") -> str:
-    """Return the absolute path that another process opens. Links are the daemon's to judge.
+    """Return an absolute path that the daemon can open. Symbolic links are left for the daemon to check.
 
     Raises:
         Failure: it names a descriptor; `hint` is the advice.
@@ -42,7 +42,7 @@ def path_for_daemon(path: str, *, hint: str = "name a file") -> str:
 
 
 def output_path_for_daemon(path: str) -> str:
-    """Return the absolute path of a file that another process makes or replaces.
+    """Return the absolute path of a file that another process is to create or replace.
 
     Raises:
         Failure: it names a stream or a device, which the new file would take the place of.
@@ -54,7 +54,10 @@ def output_path_for_daemon(path: str) -> str:
 
 
 def input_path_for_daemon(path: str) -> str:
-    """Return an absolute path with the same content. A stream is copied to a file until the command ends."""
+    """Return an absolute path at which the daemon can read the same content.
+
+    A stream is copied to a temporary file, which lasts until the command ends.
+    """
     if not is_descriptor(path):
         return path_for_daemon(path)
     import shutil

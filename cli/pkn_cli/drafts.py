@@ -1,4 +1,4 @@
-"""The user's unpublished texts in a terminal."""
+"""Listing and discarding of the user's drafts (unpublished texts) in a terminal."""
 
 from __future__ import annotations
 

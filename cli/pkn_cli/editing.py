@@ -1,4 +1,4 @@
-"""Texts of items in the user's editor, and files named on the command line."""
+"""Sources of an item's new text: a file named on the command line, or its current text for the editor."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, TextState
 
 
 def resolve_source(source: str | None) -> tuple[str | None, str | None]:
-    """Return the absolute path of a named file, or else the text of a named stream.
+    """Return `(absolute path, None)` for a file, `(None, text)` for a stream, or two Nones for no source.
 
     Raises:
         Failure: there is no such file, or the stream has no text.
@@ -32,7 +32,7 @@ def resolve_source(source: str | None) -> tuple[str | None, str | None]:
 
 
 def attachment_base_folder(change: EditRequest) -> str | None:
-    """Return the folder where the paths in a new text begin; None if it shows no file."""
+    """Return the folder that relative paths in a new text start from, or None if none is needed."""
     if change.path is not None:
         return os.path.dirname(change.path)  # noqa: PTH120
     text = change.text or change.append or ""
@@ -40,9 +40,9 @@ def attachment_base_folder(change: EditRequest) -> str | None:
 
 
 def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
-    """Fetch an item whose text is to open in the editor.
+    """Fetch an item with its complete text, to open it in the editor.
 
-    `command_name` is the command that also takes a file.
+    The error's hint suggests running the command `command_name` with a file instead.
 
     Raises:
         Failure: the item has no text to edit.

@@ -1,4 +1,4 @@
-"""The user's editor, and the file that it works on. The file goes only once its text is safe."""
+"""The user's text editor, and its temporary file. The file is deleted only once its text is safe."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class EditorFile:
     """Temporary file with a text, which only its owner can read."""
 
     def __init__(self, text: str) -> None:
-        # A folder of its own also hides the editor's backups, and a file that the editor saves anew.
+        # A private folder also hides the editor's backups, and a file that the editor replaces on saving.
         folder = Path(tempfile.mkdtemp(prefix="pkn-text-"))
         system.make_private(folder)
         self.path = folder / "text.md"
@@ -43,7 +43,7 @@ class EditorFile:
         """
         editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
         started_at = time.monotonic()  # noqa: TID251 - the command has no Environment
-        # An old date shows a save also where file times are coarse.
+        # Backdating the file makes a save visible even where file times are coarse.
         backdated = self.path.stat().st_mtime - _MTIME_RESOLUTION_SECONDS
         os.utime(self.path, (backdated, backdated))
         mtime_before = self._mtime_ns()
@@ -78,7 +78,10 @@ class EditorFile:
             )
 
     def keep_if_needed(self) -> str | None:
-        """Keep the file after a failure if it matters, and return a sentence that names it."""
+        """After a failure, keep the file and return a sentence that names it.
+
+        If the file is unchanged and the editor has closed, delete it and return None.
+        """
         if not (self.is_changed or self._may_still_be_open):
             self.remove()
             return None
@@ -89,6 +92,7 @@ class EditorFile:
         )
 
     def remove(self) -> None:
+        """Delete the file. Its folder is deleted too, unless the editor left a swap file there."""
         import shutil
 
         # An editor's swap file may be all that is left of a text.
@@ -105,7 +109,7 @@ class EditorFile:
 
 
 def open_editor(text: str) -> EditorFile:
-    """Let the user edit a text. The running command removes the file, or names it if it fails."""
+    """Let the user edit a text. The running command deletes the file on success, and names it on failure."""
     if text and not text.endswith("\n"):
         # What an editor appends begins on a line of its own.
         text += "\r\n" if "\r\n" in text else "\n"

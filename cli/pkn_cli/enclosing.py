@@ -1,4 +1,4 @@
-"""Answers with a note, and introductions. Both show first what the other side gets."""
+"""Answers that enclose a note, and introductions. Both first show what the recipient will get."""
 
 from __future__ import annotations
 
@@ -34,6 +34,7 @@ def answer_with_note(
     for_readers: bool | None,
     yes: bool,
 ) -> None:
+    """Answer a question with a copy of one of the user's notes, after a preview and a confirmation."""
     text = text_from_arguments(words, "text") if words else ""
     preview = app.client.call(PREVIEW_ENCLOSURE.of(item), preview_request)
     left_out = preview.left_out
@@ -69,7 +70,7 @@ def answer_with_note(
 
 
 def _choose_readers(preview: EnclosurePreview) -> bool:
-    """Ask whom the note is for. Enter chooses neither."""
+    """Ask whether the note is for all readers (True) or only for the asker. There is no default."""
     for_all, for_asker = preview.choices
     click.echo(sanitized(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
     click.echo(sanitized(f"2  {for_asker}."), err=True)
@@ -77,6 +78,7 @@ def _choose_readers(preview: EnclosurePreview) -> bool:
 
 
 def introduce(app: App, item: str, words: tuple[str, ...], *, yes: bool) -> None:
+    """Offer to connect with the person behind a passed-on question or answer, or accept their offer."""
     text = text_from_arguments(words, "text") if words else ""
 
     def send(confirmed: bool) -> Remark:

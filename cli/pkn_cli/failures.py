@@ -1,4 +1,4 @@
-"""Errors of the commands, with the words that the user reads."""
+"""Errors of the commands, with their messages and exit statuses."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from enum import IntEnum
 from pkn_client import errors
 from pkn_client.errors import Suggestion as Suggestion
 
-# Errors in what the user typed. All others depend on the state of the daemon, and may pass.
+# Errors in what the user typed. All others depend on the state of the daemon, and may be temporary.
 _WRONG_USAGE_CODES = ("usage", "bad-request", "bad-query", "bad-reference", "bad-value", "no-such-setting")
 
 
@@ -43,15 +43,22 @@ class Failure(errors.Error):
         self.status = self.status if status is None else status
 
     def is_unknown_key(self, key: str) -> bool:
-        """Tell whether an older daemon refused a key of the request. Released ones have no code for that."""
+        """Tell whether an older daemon refused the request because it does not know this key.
+
+        Released daemons have no error code for that.
+        """
         return self.code == "bad-request" and repr(key) in self.message
 
 
 class NotRunning(errors.NotRunning, Failure):
+    """Failure because no daemon answers."""
+
     status = Exit.NOT_RUNNING
 
 
 class Starting(errors.Starting, NotRunning):
+    """Failure because the daemon is still starting."""
+
     pass
 
 
@@ -66,14 +73,14 @@ class ReportedFailure(Failure):
 
 
 class Interrupted(Failure):
-    """The user pressed Ctrl-C. `progress` says what is done already, `hint` how to continue."""
+    """Failure because the user pressed Ctrl-C. `progress` says what is done, `hint` how to continue."""
 
     def __init__(self, progress: str, hint: str = "") -> None:
         super().__init__("interrupted", f"interrupted: {progress}", hint, status=Exit.INTERRUPTED)
 
 
 def as_failure(error: errors.Error) -> Failure:
-    """Give an error of the library its exit status."""
+    """Convert an error of the client library to a `Failure` with the right exit status."""
     if isinstance(error, errors.NotRunning):
         return Starting() if isinstance(error, errors.Starting) else NotRunning(error.hint, error.message)
     status = Exit.WRONG_USAGE if error.code in _WRONG_USAGE_CODES else Exit.FAILED
@@ -82,7 +89,7 @@ def as_failure(error: errors.Error) -> Failure:
 
 @contextmanager
 def as_failures() -> Iterator[None]:
-    """Raise the library's errors as failures."""
+    """Convert the client library's errors to `Failure` within the block."""
     try:
         yield
     except Failure:
@@ -92,7 +99,10 @@ def as_failures() -> Iterator[None]:
 
 
 def missing_file_failure(path: str, hint: str = "check the path", *, noun: str = "file") -> Failure:
-    """Say why a path gives no file: there may well be one, in a folder that is closed to the user."""
+    """Return a failure that says why a path is no usable file.
+
+    The file may well exist, in a folder that the user may not open.
+    """
     try:
         os.stat(path)  # noqa: PTH116 - pathlib slows the start
     except PermissionError:

@@ -13,7 +13,7 @@ from pkn_protocol.control.kinds import Kind
 
 
 def feed_choice_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add the options; `parse_feed_choice` takes their values."""
+    """Add the options that choose a feed's items. `parse_feed_choice` takes their values."""
     for option in reversed(
         (
             options.filters(default_limit=DEFAULT_ITEMS, maximum=MAX_ITEMS),

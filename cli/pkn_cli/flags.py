@@ -1,4 +1,4 @@
-"""The flags `-h` and `--json` among the arguments, before click parses them.
+"""Detection of the flags `-h` and `--json` among the arguments, before click parses them.
 
 `-h` is no option of its own: as in `pkn query drag -hot`, it may exclude a word. `--json` decides the form of
 all errors, also of those in the arguments. Either may also be an option's value, as in `--append -h`.
@@ -14,7 +14,7 @@ _FLAGS = ("-h", "--json")
 
 
 def find_flags(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
-    """Map the places of the arguments that are meant as one of these flags to that flag."""
+    """Return the arguments that are meant as `-h` or `--json`, by their index."""
     if not set(_FLAGS) & set(arguments):
         return {}
     flags: dict[int, str] = {}
@@ -47,12 +47,12 @@ def _subcommand(command: click.Command, word: str) -> click.Command | None:
 
 
 def _effective_command(command: click.Command) -> click.Command:
-    """Return the command that gets the arguments, which is the default one of some groups."""
+    """Return the command that receives the arguments: a group's default subcommand, or else `command`."""
     return _subcommand(command, getattr(command, "default", "")) or command
 
 
 def _count_option_values(command: click.Command, word: str) -> int:
-    """Count the following words that are values of the option in `word`, which may hold the first itself."""
+    """Count how many following arguments are values of the option `word`. `--name=value` has one itself."""
     name, equals, _ = word.partition("=")
     for option in command.params:
         if isinstance(option, click.Option) and name in option.opts and not (option.is_flag or option.count):

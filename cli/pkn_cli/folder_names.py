@@ -1,4 +1,4 @@
-"""The folders of an import: options, lines of the plan, and the question about earlier imports."""
+"""Options, plan lines and the prompt about the folder names that an import shows to readers."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def ask_to_show_folder_names(path: str) -> bool:
 
 
 def folder_lines(summary: ImportSummary) -> Iterator[str]:
-    """Say which names readers get, and which files the circle has already."""
+    """Yield lines on which folder names readers will see, and which files the team already has."""
     if summary.folders:
         names = abridge_names([folder[1:] for folder in summary.folders])
         yield f"readers will see the names of the folders below the imported one: {names}"

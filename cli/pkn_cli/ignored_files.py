@@ -15,9 +15,10 @@ from pkn_protocol.control.work import IgnoredFile
 def choose_ignored_files(
     list_ignored: Callable[[tuple[str, ...]], Iterable[IgnoredFile]], format_path: Callable[[str], str]
 ) -> tuple[str, ...]:
-    """Ask until there are no new files to ask about, since a chosen folder may have secrets in it.
+    """Ask the user which ignored files to import anyway, and return the paths to include.
 
-    `list_ignored` lists what is left out while the given paths are included. Returns the paths to include.
+    `list_ignored` lists the files that stay ignored while the given paths are included. The questions go on
+    until no new file turns up, since a chosen folder may have secrets in it.
     """
     included: list[str] = []
     asked_paths = set[str]()

@@ -17,7 +17,7 @@ from pkn_system import system
 
 
 def read_invitation_file(path: Path) -> str:
-    """Read the text in which the daemon looks for the invitation. Raises Failure."""
+    """Return the text of an invitation file, in which the daemon finds the invitation. Raises Failure."""
     try:
         if not (path.is_file() or is_descriptor(str(path))):
             raise missing_file_failure(str(path))
@@ -28,7 +28,10 @@ def read_invitation_file(path: Path) -> str:
 
 
 def write_invitation_file(path: Path, message: InvitationMessage) -> Path:
-    """Write a message into a folder, or under a name that gets the suffix. Raises OSError."""
+    """Write an invitation message to a file, and return the file's path. Raises OSError.
+
+    `path` is a folder, or a file name that gets the invitation suffix if it has another.
+    """
     if path.is_dir():
         path /= message.file_name
     elif path.suffix.lower() != INVITATION_FILE_SUFFIX:

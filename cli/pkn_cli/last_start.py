@@ -28,7 +28,7 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
 
 
 def running_options(app: App) -> list[str]:
-    """Return the running daemon's --listen, --no-mdns and --web; none if its service can start it."""
+    """Return the running daemon's --listen, --no-mdns and --web, or nothing if its service can start it."""
     settings = app.client.call(SETTINGS).settings
     values = {entry.key: entry.value for entry in settings if entry.source is SettingSource.COMMAND_LINE}
     if values.keys() <= {"name", "web"} and installed_service(app.home):

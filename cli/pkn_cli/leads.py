@@ -24,7 +24,10 @@ from pkn_protocol.control.status import (
 
 
 def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
-    """Tell a new home once, and ask an upgraded one. A script does not use up the telling on a terminal."""
+    """Tell a new user once that pkn names their friends to others, or ask a user who has upgraded.
+
+    A notice that went to a script does not count as shown on a terminal.
+    """
     leads = None if app.json else _fetch_leads_state(app, status)
     if leads is None or not leads.is_default:
         return
@@ -48,7 +51,7 @@ def _fetch_leads_state(app: App, status: Status | None) -> LeadsState | None:
     try:
         return (status or app.client.call(STATUS)).leads
     except Failure:
-        # A notice must not fail the command. The next one brings it.
+        # A notice must not fail the command. The next command shows it.
         return None
 
 

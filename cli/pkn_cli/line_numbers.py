@@ -40,7 +40,7 @@ def is_line_number(number: str) -> bool:
 
 
 def remember_items(home: Path, ids: Sequence[str]) -> bool:
-    """Keep the ids behind the lines of a list. Returns whether the list may show numbers.
+    """Save the ids of the listed items for this terminal. Return whether the list may show line numbers.
 
     An empty list changes nothing: the one before it is still the last on the screen.
     """
@@ -48,7 +48,7 @@ def remember_items(home: Path, ids: Sequence[str]) -> bool:
 
 
 def remember_people(home: Path, ids: Sequence[str]) -> bool:
-    """Keep the ids of a list of people, as `remember_items` does."""
+    """Save the ids of the listed people, as `remember_items` does for items."""
     return _save_list(home, _PERSON, ids)
 
 
@@ -113,7 +113,7 @@ def _id_at_line(home: Path, number: str, kind: str) -> str:
 
 
 def _terminal_name(*streams: TextIO) -> str | None:
-    """Name the terminal and its session; None where no stream is a terminal."""
+    """Return a name for the terminal and its session, or None if none of the streams is a terminal."""
     for stream in streams:
         with suppress(OSError, ValueError):
             if is_terminal(stream):

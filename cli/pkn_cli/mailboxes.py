@@ -35,7 +35,11 @@ USER_VARIABLE, PASSWORD_VARIABLE = "PKN_MAILBOX_USER", "PKN_MAILBOX_PASSWORD"
 
 
 def parse_mailbox_place(text: str) -> MailboxPlace:
-    """Make a folder absolute. For a server, take user and password from the environment, or ask."""
+    """Parse a mailbox's place, which is a folder or a server's address.
+
+    A folder is made absolute. For a server, the user name and password come from the address, the environment
+    or a prompt.
+    """
     text = text.strip().strip('"')
     if not text:
         raise click.UsageError("the mailbox's place is empty; give a folder or an address")
@@ -72,7 +76,10 @@ def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
 
 
 def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
-    """Stop or end a mailbox. Name what waits there: on a terminal before, and to a script after."""
+    """Stop using a mailbox, or end it for all members.
+
+    Warn of undecided requests and work in it: beforehand on a terminal, and afterwards in a script.
+    """
 
     def warn_of_undecided(mailbox: Mailbox) -> bool:
         consequence = (
@@ -92,7 +99,7 @@ def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
 
 
 def offer_mailbox(app: App, team: str, hint: str) -> None:
-    """Ask a newcomer for the place. They are in the team, whatever comes of it."""
+    """Ask a new member for the place of the team's mailbox. They are in the team even if this fails."""
     app.note(f"{team} has a mailbox: {hint}")
     while place := ask_for_mailbox_place(app):
         try:

@@ -7,7 +7,7 @@ import os
 import sys
 
 _GC_THRESHOLD = 100_000
-"""Most commands end before they make so many. Their objects are loaded modules, which are no garbage."""
+"""Most commands end before they allocate this many objects. Those are loaded modules, not garbage."""
 
 
 def main() -> None:
@@ -26,7 +26,10 @@ def main() -> None:
 
 
 def _open_closed_streams() -> None:
-    """Treat a closed stream, as after `<&-`, like the null device. The next file would get its number."""
+    """Open the null device for each closed standard stream, as after `<&-`.
+
+    Otherwise the next file that is opened would get the stream's descriptor.
+    """
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:
             null = open(os.devnull, mode, encoding="utf-8")  # noqa: PTH123, SIM115 - it stays open

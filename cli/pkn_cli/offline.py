@@ -1,4 +1,4 @@
-"""Work on a home without a running daemon: its settings, and the repair of its database."""
+"""Access to a home's settings, and repair of its database, without a running daemon."""
 
 from __future__ import annotations
 

@@ -55,7 +55,7 @@ def item_filters() -> _Decorator:
 
 
 def dates() -> _Decorator:
-    """Add --from and --until, which go by an item's own date."""
+    """Add --from and --until, which filter by an item's own date."""
     text = "Only items whose own date is in or {} a year (2019), month (2019-03) or day."
     return combined(
         click.option("--from", "dated_from", metavar="DATE", help=text.format("after")),
@@ -64,7 +64,7 @@ def dates() -> _Decorator:
 
 
 def ready() -> _Decorator:
-    """Add --ready to a command that runs until Ctrl-C. Scripts that do not ask for the line never get it."""
+    """Add --ready to a command that runs until Ctrl-C. The line "ready" is printed only with that option."""
     text = 'First print "ready" (with --json: {"ready": true}). Nothing is missed from then on.'
     return combined(click.option("--ready", is_flag=True, help=text))
 
@@ -74,12 +74,12 @@ def since(help_text: str) -> _Decorator:
 
 
 def audience(help_text: str) -> _Decorator:
-    """Add --to, which takes a circle or a person as well."""
+    """Add --to as the parameter `audience`, which may also name a team or a person."""
     return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCE_HELP}")
 
 
 def to(name: str, *, default: str | None = None, **option_settings: Any) -> _Decorator:
-    """Add --to as the parameter `name`. Two audiences are refused, where click would take the last one."""
+    """Add --to as the parameter `name`. It refuses two audiences, where click would take the last one."""
 
     def single_audience(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
         if len(distinct := dict.fromkeys(audiences)) > 1:
@@ -127,6 +127,8 @@ def hidden(*options: _Decorator) -> _Decorator:
 
 
 def combined(*options: _Decorator) -> _Decorator:
+    """Combine several option decorators into one, keeping their order."""
+
     def decorate(function: Callable[..., None]) -> Callable[..., None]:
         for option in reversed(options):
             function = option(function)
@@ -136,7 +138,7 @@ def combined(*options: _Decorator) -> _Decorator:
 
 
 def parse_minutes(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
-    """Read a length of time, such as 12h."""
+    """Convert a duration such as 12h to minutes, as a click callback."""
     try:
         return None if text is None else minutes_of(text)
     except ValueError as error:

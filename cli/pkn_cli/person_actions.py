@@ -1,4 +1,4 @@
-"""Common part of untrust, block, unblock and vouch: an act on a person, and the result."""
+"""Common part of untrust, block, unblock and vouch: apply an action to a person, and print the result."""
 
 from __future__ import annotations
 
@@ -17,10 +17,9 @@ PRINTS_PERSON = "what your daemon now knows about the person."
 def run_person_action(
     app: App, route: Route[Request, Person], request: Request | None = None, *, undo: Iterable[str] = ()
 ) -> None:
-    """Do `act` (a route of /v1/people) on a person, and print the result. `undo` names the commands that take
-    it back.
+    """Call a route of /v1/people, and print the person. `undo` names the commands that reverse it.
 
-    If the act ended a vouch, trust and vouch are added to `undo`: only a person you trust can have your
+    If the action ended a vouch, trust and vouch are added to `undo`, since only a trusted person can have a
     vouch.
     """
     person = app.call_for_result(route, request)

@@ -10,7 +10,7 @@ from pkn_cli.context import App
 
 
 def check_query_words(app: App, words: Sequence[str]) -> None:
-    """Refuse a word that looks like a long option, and note how one like a short option was read.
+    """Refuse a word that looks like a long option, and warn that a word like `-l` excludes "l".
 
     Raises:
         click.UsageError: a word begins with two hyphens, and is neither in a quoted text nor behind `--`.

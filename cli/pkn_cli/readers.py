@@ -1,4 +1,4 @@
-"""Giving an item or a folder other readers, after showing the plan."""
+"""Change of who can read an item or a folder, after showing the plan."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, Readers
 
 
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
-    """Give an item or a circle's folder other readers. Print the plan on stderr, and then what is new."""
+    """Change who can read an item or a team's folder. Print the plan on stderr, and then the new items."""
     route, should_ask = CHANGE_READERS.of(item), not request.confirmed and can_ask()
     # On a terminal the user reads what would be erased, and can say no.
     request = replace(request, circle=circle, others=request.others or should_ask)
@@ -40,7 +40,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
         for line in plan.plan:
             app.note(sanitized(f"{line[:1].upper()}{line[1:]}."))
     if plan.pages == 0:
-        # A page that changes meanwhile must not go without a question.
+        # A page that changes meanwhile must not be moved without a confirmation.
         request = replace(request, dry_run=True)
     elif should_ask and plan.published is None:
         question = "Update the copies?" if plan.updates else "Go on?"

@@ -18,7 +18,7 @@ _MAX_INPUT_CHARS = 4096
 
 
 def prompt_recovery_words() -> str:
-    """Ask for lines until there are 24 words, so that the user can type them as they stand on paper."""
+    """Prompt for lines until there are 24 words, so that the user can type them as written on paper."""
     click.echo("Type your 24 recovery words, in one line or several:", err=True)
     words: list[str] = []
     while len(words) < _WORD_COUNT:
@@ -28,7 +28,7 @@ def prompt_recovery_words() -> str:
 
 
 def call_with_recovery_words(send: Callable[[str | None], JsonObject]) -> JsonObject:
-    """Make a request without the words, and again with them if the daemon needs them."""
+    """Send a request without the recovery words, and again with them if the daemon needs them."""
     words = None
     while True:
         try:

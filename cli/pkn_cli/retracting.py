@@ -58,7 +58,7 @@ selection_options = options.combined(
 
 
 def delete_items(app: App, targets: tuple[str, ...], request: RetractRequest, *, yes: bool) -> None:
-    """Retract, trash or erase the typed items and paths in the way of `request`."""
+    """Retract, trash or erase the items and paths that the user named, as `request` specifies."""
     erase = not (request.archive or request.trash)
     _check_usage(bool(targets), request, erase=erase)
     if not (yes or request.trash or request.dry_run or can_ask()):
@@ -139,7 +139,10 @@ def _read_words_to_erase() -> str:
 
 
 def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool) -> RetractRequest:
-    """Show exactly what would go, and ask. The yes covers other people's work if the plan names it."""
+    """Show exactly what would be deleted, ask, and return the confirmed request.
+
+    The confirmation covers other people's work if the plan names it.
+    """
     widest_request = (
         replace(request, others=not request.archive)
         if request.words is None
@@ -152,7 +155,7 @@ def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool)
             raise
         plan = plan_retraction(app, widest_request := request)
     if request.words is not None and not plan.items:
-        # What arrives meanwhile must not go without a question.
+        # Text that arrives meanwhile must not be erased without a confirmation.
         return replace(widest_request, dry_run=True)
     acts = {item.act for item in plan.items} if request.words is None else {"cleaned"}
     if is_single_item and acts == {RETRACTED}:
@@ -229,7 +232,7 @@ def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked:
 
 
 def resolve_typed_item(app: App, target: str) -> str:
-    """Return the item in a line of the last list if the user typed a line number.
+    """Resolve a line number of the last list to its item. Return other text as a reference or path.
 
     Raises:
         Failure: there is no such line, or a file has that name.

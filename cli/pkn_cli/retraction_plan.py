@@ -1,4 +1,4 @@
-"""Retraction of several items after one question, which says who has them."""
+"""Planning, describing and running the retraction of several items, with a count of who can read them."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ _MAX_TITLES = 5
 
 
 def plan_retraction(app: App, request: RetractRequest) -> RetractSummary:
-    """Ask the daemon which items a request means, without retracting them."""
+    """Ask the daemon which items a request would affect, without retracting them."""
     dry_request = replace(request, dry_run=True)
     return read(RetractSummary, run_with_progress(app, RETRACT_ALL, dry_request, "finding the items"))
 
 
 def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
-    """Name a few of the items, one a line, and say who has them."""
+    """Yield the titles of the first few items, then their audiences, notes and warnings."""
     listed_count = len(plan.items) if len(plan.items) <= _MAX_TITLES + 1 else _MAX_TITLES
     if any(item.hits for item in plan.items):
         listed_count = len(plan.items)
@@ -51,7 +51,7 @@ def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
 
 
 def erased_word_lines(summary: RetractSummary) -> Iterator[str]:
-    """Show the erased words in their lines, then those that stay."""
+    """Yield each occurrence of the words to erase with its context, then the occurrences that stay."""
     for item in summary.items:
         if item.hits:
             yield f"  {title_of(item.title)} ({sanitized(item.audience)})"
@@ -72,7 +72,7 @@ def _hit_line(hit: WordHit) -> str:
 
 
 def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
-    """Say what becomes of attachments; of many with one outcome, name a few."""
+    """Yield lines on what happens to the attachments. Only the first few of each outcome are named."""
     for note in dict.fromkeys(attachment.note for attachment in attachments):
         same_outcome = [attachment for attachment in attachments if attachment.note == note]
         for attachment in same_outcome[:_MAX_TITLES]:
@@ -82,7 +82,7 @@ def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
 
 
 def _audience_counts(plan: RetractSummary) -> Iterator[str]:
-    """Count the items for everybody, for trusted people and for the user alone."""
+    """Yield a phrase for each audience that says how many of the items it can read."""
     for audience, number in sorted(Counter(item.audience for item in plan.items).items()):
         if audience == "trusted":
             people = count(plan.readers, "trusted person", "trusted people") if plan.readers else "nobody yet"
@@ -94,7 +94,7 @@ def _audience_counts(plan: RetractSummary) -> Iterator[str]:
 
 
 def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
-    """Say who may keep a retracted text."""
+    """Print the names of the people who may keep a copy of a retracted text."""
     for reachable, message in (
         (True, "former readers keep their copy until a current pkn of theirs connects to you or a reader"),
         (False, "the retraction does not reach these people, who keep their copy"),

@@ -30,7 +30,7 @@ from pkn_cli.flags import find_flags
 
 
 class RootGroup(click.Group):
-    """Group of all commands in the table. `--help` loads none of them."""
+    """Group of all commands in the catalogue. `--help` loads none of them."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(COMMANDS)

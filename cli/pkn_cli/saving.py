@@ -1,4 +1,4 @@
-"""Writing of files that are complete or do not exist."""
+"""Atomic writing of files, and safe file names."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _WINDOWS_RESERVED_NAME = re.compile(r"con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²
 
 
 def save_file(target: str, chunks: Iterable[bytes]) -> None:
-    """Write `chunks` to a file beside `target`, which replaces `target` once it is on disk.
+    """Write `chunks` to a temporary file beside `target`, which replaces `target` once it is on disk.
 
     A device or pipe is written to directly.
 
@@ -46,12 +46,12 @@ def save_file(target: str, chunks: Iterable[bytes]) -> None:
         return
     if not path.parent.is_dir():
         raise Failure("no-such-folder", f"there is no folder '{path.parent}'", "create it first")
-    # Through a link to its target, as any editor would.
+    # Follow a symbolic link and replace its target, as an editor would.
     replace_file(Path(os.path.realpath(path)), chunks, mode)
 
 
 def save_new_file(name: str, chunks: Iterable[bytes]) -> str:
-    """Write `chunks` to a new file in the working folder, and return its name, which may have a number."""
+    """Write `chunks` to a new file in the working folder, and return its name, numbered if it was taken."""
     temp_path = Path(f".{name[:_TEMP_STEM_CHARS]}.{os.getpid()}.new")
     try:
         replace_file(temp_path, chunks, None)
@@ -76,7 +76,7 @@ def save_new_file(name: str, chunks: Iterable[bytes]) -> str:
 
 
 def mark_download(path: Path, warn: Callable[[str], None]) -> None:
-    """Have programs distrust a saved content as they do a download, since it may be a stranger's."""
+    """Mark a saved file as a download, so that programs distrust it. It may be from a stranger."""
     try:
         if path.is_file():
             system.mark_as_downloaded(path)
@@ -101,7 +101,7 @@ def safe_name(name: str, suffix: str = "") -> str:
 
 
 def replace_file(path: Path, chunks: Iterable[bytes], mode: int | None, *, sync: bool = True) -> None:
-    """Write a file whole or not at all. With `sync` it survives a power cut."""
+    """Write a file atomically: completely or not at all. With `sync` it survives a power cut."""
     temp_path = path.with_name(f".{path.name[:_TEMP_STEM_CHARS]}.{os.getpid()}.part")
     try:
         with temp_path.open("xb") as file:

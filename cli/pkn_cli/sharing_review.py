@@ -1,4 +1,4 @@
-"""The review after a restore, a repair or a recovery, and the question before sharing without one."""
+"""Review of what the user shares after a restore, repair or recovery, and the prompt if that is skipped."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ _SECTIONS_BY_KIND = {
     "remarks": ("Comments and ratings", ""),
     "setting": ("Settings", "config set KEY VALUE"),
 }
-"""The heading of each kind, and the command that changes it."""
+"""The heading for each kind of review entry, and the command that changes such an entry."""
 _MAX_REVIEW_ROUNDS = 10
-"""Limit on lists in one review. After a restore, peers bring people, circles and machines back in steps."""
+"""Limit on how often a changed list is shown. After a restore, peers bring data back in steps."""
 
 
 def review_sharing(app: App, *, yes: bool) -> None:
-    """Show what waits, and resume sharing if the user agrees. A list that changes is shown again."""
+    """Show what would be shared, and resume sharing if the user agrees. A changed list is shown again."""
     for attempt in range(1, _MAX_REVIEW_ROUNDS + 1):
         try:
             _review_once(app, yes=yes)
@@ -69,7 +69,7 @@ def print_sharing_paused(app: App) -> None:
 
 
 def confirm_old_trust(app: App) -> None:
-    """Name readers who may be out of date, and ask before sharing with them."""
+    """Warn if the user's list of readers may be out of date, and ask before sharing with them."""
     try:
         warning = app.client.json(STATUS).get("old_trust")
     except Failure:

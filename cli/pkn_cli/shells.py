@@ -1,4 +1,4 @@
-"""The completion scripts of bash, zsh and fish, and the answers to them.
+"""The completion scripts of bash, zsh and fish, and the replies to their requests.
 
 click finds the candidates. Its own scripts lose `--option=`, and cut titles at commas and colons. These pass
 the line up to the cursor. They get a line for each candidate, with its kind, value and help between tabs.
@@ -14,7 +14,7 @@ import click
 from click.shell_completion import CompletionItem, ShellComplete, split_arg_string
 
 INSTRUCTION_PREFIX = "line_"
-"""The scripts set `_PKN_COMPLETE` to this and their shell's name. Saved scripts of click use other values."""
+"""The scripts set `_PKN_COMPLETE` to this prefix and their shell's name. click's scripts use other values."""
 
 SCRIPTS = {
     "bash": r"""_pkn_completion() {
@@ -74,13 +74,13 @@ complete --no-files --command pkn --arguments '(_pkn_completion)'
 }
 
 _CURSOR_MARK = "\x01"
-"""Stands for the cursor, so that a line that ends in a space has a last word."""
+"""Placeholder for the cursor, so that a line that ends in a space has a last word."""
 _QUOTES = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|(['"])""")
 _SPECIAL_CHARS_BY_QUOTE = {"": re.compile(r"""[\s'"\\$&();<>|`*?\[\]{}!#~]"""), '"': re.compile(r'["\\$`]')}
 
 
 def completion_lines(root: click.Command, shell: str) -> Iterator[str]:
-    """Yield the candidates for the line in `PKN_LINE`."""
+    """Yield a tab-separated line for each completion of the command line in `PKN_LINE`."""
     line = os.environ["PKN_LINE"]
     _, *previous_words, incomplete = _split_command_line(line)
     candidates = ShellComplete(root, {}, "pkn", "_PKN_COMPLETE").get_completions(previous_words, incomplete)
@@ -107,7 +107,11 @@ def _split_command_line(line: str) -> list[str]:
 
 
 def _bash_replacement(candidate: CompletionItem, line: str, incomplete: str) -> str:
-    """bash replaces only what follows the last `=`, `:` or open quote of a word, and names that part."""
+    """Return the escaped part of a completion that bash has to insert.
+
+    bash replaces only what follows the last `=`, `:` or open quote of a word, and names that part in
+    `PKN_REPLACED`.
+    """
     unreplaced = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
     option = re.match(r"(?:--[^=]+=)?", incomplete)
     word = f"{option[0] if option else ''}{candidate.value}"

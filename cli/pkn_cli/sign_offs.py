@@ -12,7 +12,7 @@ from pkn_protocol.control import sign_offs
 def record_shown_text(
     app: App, item: str, shown_versions: tuple[str, ...], since_versions: tuple[str, ...] = ()
 ) -> None:
-    """Tell the daemon which text the user has seen, since they sign no other."""
+    """Tell the daemon which versions the user has seen, since they may sign only a text that they saw."""
     # The text is printed already, and an older daemon has no such route.
     with suppress(Failure):
         app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown_versions, since_versions))

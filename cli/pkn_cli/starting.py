@@ -1,4 +1,4 @@
-"""Start of the daemon in the background, and waiting until it answers or has failed; its end, too."""
+"""Starting the daemon in the background, waiting until it answers or fails, and stopping it."""
 
 from __future__ import annotations
 
@@ -40,14 +40,14 @@ _NOT_READY_CODES = frozenset({"not-running", "busy", "cut-off", "timed-out"})
 
 
 class _DaemonRun(Protocol):
-    """Run of the daemon that was started. `errors` has what it prints if it fails."""
+    """A launched daemon. `errors` is the file with its error output."""
 
     errors: IO[bytes]
     pid: int | None
     """None if a service manager starts the process."""
 
     def poll(self) -> int | None:
-        """Return the exit status once it has ended."""
+        """Return the exit status, or None while the daemon runs."""
 
 
 def start_daemon(
@@ -55,9 +55,9 @@ def start_daemon(
 ) -> tuple[JsonObject, bool]:
     """Start pknd detached from this terminal, and wait until it answers.
 
-    Return its status, and whether this call started it: another process may have done so at the same moment.
-    `recovery_words` go to its standard input. Without options the service is started if it is installed: it
-    could not pass them on.
+    Return its status, and whether this call started it, since another process may have done so at the same
+    moment. `recovery_words` go to its standard input. An installed service is used only without options and
+    words, which it could not pass on.
 
     Raises:
         Failure: it ended (with its own message), or did not answer in time.
@@ -99,7 +99,7 @@ def restart_system_unit(app: App, unit: str) -> JsonObject:
 
 
 def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], None]) -> None:
-    """Start pknd unless it answers, and wait for as long as it lives.
+    """Start pknd unless it is running, and wait for its answer as long as its process lives.
 
     Raises:
         Failure: it ended, or the service manager started none.
@@ -124,7 +124,7 @@ def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], 
 
 
 def _await_daemon(app: App, on_upgrade: Callable[[str], None]) -> bool:
-    """Wait while a daemon holds the home without answering. Return whether one answers."""
+    """Wait while a daemon holds the home's lock without answering. Return whether a daemon answers."""
     while _fetch_status(app) is None:
         if find_daemon_pid(app.home) in (None, os.getpid()):
             return False
@@ -165,9 +165,7 @@ def _launch(
 
 
 def _poll_upgrade_progress(home: Path) -> Iterator[str]:
-    """Yield the progress of an upgrade after each pause, until it has not changed for
-    `START_TIMEOUT_SECONDS`.
-    """
+    """Yield an upgrade's progress at each poll, until it stays the same for `START_TIMEOUT_SECONDS`."""
     progress, deadline = "", time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         yield progress
@@ -187,7 +185,7 @@ def _read_upgrade_progress(home: Path) -> str:
 
 
 class _ProcessRun:
-    """Process that outlives this one."""
+    """Daemon that was launched as a detached process, which outlives this one."""
 
     def __init__(self, process: subprocess.Popen[bytes], errors: IO[bytes]) -> None:
         self.errors = errors
@@ -223,7 +221,7 @@ def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
 
 
 class _ServiceRun:
-    """Run by the service manager. The daemon prints one line if it fails, and nothing else."""
+    """Daemon that the service manager launched. It prints one line if it fails, and nothing else."""
 
     def __init__(self, errors: IO[bytes]) -> None:
         self.errors = errors
@@ -244,7 +242,7 @@ def _launch_by_service(home: Path, service: ServiceManager) -> Iterator[_DaemonR
 
 @contextmanager
 def _open_words_pipe(recovery_words: str) -> Iterator[int]:
-    """Open a pipe that holds the words, which are then never in a file or an argument."""
+    """Open a pipe that holds the recovery words, so that they are never in a file or an argument."""
     reader, writer = os.pipe()
     try:
         with os.fdopen(writer, "wb") as pipe:
@@ -294,7 +292,7 @@ def stop_daemon(app: App) -> Stopping | None:
 
 
 def _ask_to_stop(app: App) -> Stopping:
-    """Give a daemon that has lost its socket file the time to make a new one."""
+    """Ask the daemon to shut down. If it has lost its socket file, give it time to make a new one."""
     deadline = time.monotonic() + SOCKET_CHECK_SECONDS + 1  # noqa: TID251
     while (app.home / TRACE_FILE_NAME).exists() and time.monotonic() < deadline:  # noqa: TID251
         with suppress(Starting):

@@ -1,4 +1,4 @@
-"""Texts from the user's editor or from standard input."""
+"""Text input from the user's editor, standard input or a file."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def text_from_stream(name: str) -> str:
 
 
 def text_from_file(path: str) -> str:
-    """Read a text that the daemon does not read as a file.
+    """Read a UTF-8 file whose text is sent to the daemon in place of its path.
 
     Raises:
         Failure: it is too long, or not UTF-8.
@@ -61,7 +61,9 @@ def _decode_text(data: bytes, name: str, hint: str) -> str:
 
 
 def text_from_arguments(words: Sequence[str], noun: str) -> str:
-    """Return a text that was typed, or is read from standard input (`-`) or the editor (nothing typed).
+    """Join the arguments to a text. For `-` read standard input, and without any open the editor.
+
+    Without arguments and without a terminal, standard input is read too.
 
     Raises:
         Failure: it is empty, or as for the other two.
@@ -82,7 +84,7 @@ def text_from_arguments(words: Sequence[str], noun: str) -> str:
 
 
 def text_from_editor(original: str = "", *, allow_unchanged: bool = False) -> str:
-    """Open $VISUAL or $EDITOR with `original`, and return what the user wrote.
+    """Open $VISUAL or $EDITOR with the text `original`, and return what the user wrote.
 
     With `allow_unchanged`, saving it unchanged is enough. Leaving without a save always cancels.
 
@@ -133,7 +135,7 @@ def edited_text(file: EditorFile, original: str) -> str:
 
 
 def rescue_written_text(context: click.Context, error: BaseException) -> None:
-    """Keep the user's text after a command failed, and tell where: nobody writes it twice."""
+    """Keep the user's text in a file after a command failed, and say where, so that it is not lost."""
     files: list[EditorFile] = context.meta.pop(EDITOR_FILES_KEY, [])
     text = context.meta.pop(WRITTEN_TEXT_KEY, None)
     if not files and text is not None:
@@ -147,6 +149,6 @@ def rescue_written_text(context: click.Context, error: BaseException) -> None:
 
 
 def can_open_editor() -> bool:
-    """Tell whether an editor can open: one is named, or the system's own has a terminal."""
+    """Tell whether an editor can open: $VISUAL or $EDITOR is set, or there is a terminal for the default."""
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
     return bool(editor) or is_terminal(sys.stdin) or is_terminal(sys.stderr)

@@ -1,4 +1,4 @@
-"""Parts of a long text, for an assistant."""
+"""Search for a passage in a long text, so that an assistant can start to read there."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from difflib import SequenceMatcher
 
 _WORD = re.compile(r"\w+")
 _MAX_PASSAGE_CHARS = 500
-"""A search's passage is shorter. The time to find one grows with its length."""
+"""A search result's passage is shorter than this. The time to find a passage grows with its length."""
 _MIN_RUN_CHARS = 12
-"""A shorter run of words stands in many places by chance."""
+"""A shorter run of words occurs in many places by accident."""
 _MAX_CHARS_BEFORE_PASSAGE = 500
-"""A part begins at most so far before its passage."""
+"""A part begins at most this many characters before its passage."""
 
 
 def start_of_passage(text: str, passage: str) -> int | None:
-    """Find the start of the line with a search's passage; None if the text lacks it.
+    """Return the offset of the line that has a search result's passage, or None if the text lacks it.
 
     A passage has no markup, and may be cut or joined from several places. So its longest run of words counts.
     """

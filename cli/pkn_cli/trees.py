@@ -1,4 +1,4 @@
-"""Collections on a terminal: the tree of folders."""
+"""Display of a team's or person's items as a tree of folders."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _MIN_TITLE_COLUMNS = 10
 
 
 def show_tree(app: App, request: TreeRequest) -> None:
-    """Print a collection: of each folder the front page, then the other items and the subfolders."""
+    """Print a tree of folders. Each shows its front page, then its other items and its subfolders."""
     tree = app.call_for_result(TREE, request)
     children: dict[str, list[TreeEntry | TreeFolder]] = defaultdict(list)
     for folder in tree.folders:

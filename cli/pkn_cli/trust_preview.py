@@ -1,4 +1,4 @@
-"""What a new friend will read, shown before the user trusts or invites them."""
+"""Preview of the items that a new friend could read, shown before the user trusts or invites them."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def print_readable_items(readable: Readable) -> None:
 
 
 def offer_to_make_private(app: App) -> None:
-    """On a terminal, show what an invitation hands over, and offer to make that private first."""
+    """On a terminal, show the items that an invitation would share, and offer to make them private first."""
     if app.json or not can_ask():
         return
     try:
@@ -39,7 +39,7 @@ def offer_to_make_private(app: App) -> None:
         return
     if readable.items:
         print_readable_items(readable)
-    # A daemon that names no friends cannot make notes private.
+    # An older daemon, whose reply has no `friends`, cannot make notes private.
     if readable.items and readable.friends is not None:
         click.echo(f"You can make these private first. {sanitized(readable.losses)}", err=True)
         if click.confirm("Make them private?", err=True):

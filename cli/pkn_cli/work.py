@@ -1,4 +1,4 @@
-"""Long work of the daemon with progress, such as import and verify."""
+"""Long-running requests to the daemon with a progress line, such as import and verify."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _RESUME_HINT = "run the same command again to continue"
 def interruptible(describe_progress: Callable[[], str], hint: str = _RESUME_HINT) -> Iterator[None]:
     """Turn Ctrl-C into a message that says what is done already.
 
-    `describe_progress` returns words such as "12 of 40 retracted".
+    `describe_progress` returns a phrase such as "12 of 40 retracted".
 
     Raises:
         Interrupted: the user pressed Ctrl-C.
@@ -41,7 +41,7 @@ def run_with_progress(
     hint: str = _RESUME_HINT,
     in_bytes: bool = False,
 ) -> JsonObject:
-    """Start work and return its summary; a status line shows the progress.
+    """Run a long request with a progress line, and return its summary.
 
     After Ctrl-C the message says how much was done, then `hint`.
 

@@ -15,15 +15,15 @@ from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.control.routes import Event, Request, Result, Route, Stream, parameter_name
 from pkn_protocol.control.stream import STREAM_KEY
 
-# For routes that read whole folders or large files. The guard notices a hung daemon much sooner.
+# For routes that read whole folders or large files. The watchdog notices a hung daemon much sooner.
 _SLOW_TIMEOUT_SECONDS = 3600.0
 
 
 class Caller(Transport):
-    """Client for any route of `pkn_protocol.control`. Without a request, its defaults hold."""
+    """Client for any route of `pkn_protocol.control`. A call without a request uses the defaults."""
 
     def call(self, route: Route[Request, Result], request: Request | None = None) -> Result:
-        """Return the reply of a route; for a long work or a query, its last line."""
+        """Call a route, and return its reply; for a long job or a query, the stream's last line."""
         with self._convert_errors():
             return read(route.reply, self.json(route, request))
 
@@ -48,7 +48,7 @@ class Caller(Transport):
         *,
         ready: Callable[[], object] | None = None,
     ) -> Generator[Event, None, None]:
-        """Yield what each line of a stream carries. Closing the iterator ends the daemon's work.
+        """Yield the typed content of each line of a stream. Closing the iterator ends the daemon's work.
 
         `ready` is called before the first line. The stream misses nothing that happens from then on.
         """
@@ -83,13 +83,13 @@ class Caller(Transport):
     def open(
         self, route: Route[Request, bytes], request: Request | None = None
     ) -> AbstractContextManager[Content]:
-        """Open a content, to be read in pieces."""
+        """Open the bytes that a route returns, to be read in pieces."""
         with self._convert_errors():
             return self.content(*_encode_request(route, request)[1:3])
 
 
 def read(shape: type[Result], reply: object) -> Result:
-    """Convert a reply to its shape, or raise Error. Keys of a newer daemon are ignored."""
+    """Convert a JSON reply to the dataclass `shape`, or raise Error. Keys of a newer daemon are ignored."""
     try:
         return from_json(shape, reply)
     except BadShape as error:
@@ -105,7 +105,10 @@ def quote_reference(reference: str) -> str:
 
 
 def _encode_request(route: Route[Any, Any], request: Any) -> tuple[str, str, Parameters, JsonObject | None]:
-    """Leave out all defaults, because an older daemon refuses keys that it does not know."""
+    """Return the method, path, URL parameters and body for a call.
+
+    Default values are left out, because an older daemon refuses keys that it does not know.
+    """
     if len(route.references) != len(route.names):
         raise TypeError(f"{route} needs .of({', '.join(route.names)})")
     if request is not None and type(request) is not route.request:

@@ -1,4 +1,4 @@
-"""Short methods for the common calls."""
+"""The library's client, with short methods for the common calls."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ class Client(Caller):
         return tuple(request for request in self.call(TO_READ).requests if request.waits)
 
     def sign(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
-        """Sign "I have read this". `shown` is that of the `ItemDetail` that was read."""
+        """Sign "I have read this". Pass as `shown` the field `shown` of the `ItemDetail` that was read."""
         return self.call(SIGN.of(item), SignRequest(tuple(shown)))
 
     def approve(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
@@ -154,7 +154,7 @@ class Client(Caller):
     def use_mailbox(
         self, circle: str, address: str, *, user: str = "", password: str = "", hint: str | None = None
     ) -> Mailbox:
-        """Name the place of a team's mailbox: an absolute folder, or a WebDAV or S3 address."""
+        """Set the place of a team's mailbox: an absolute folder, or a WebDAV or S3 address."""
         return self.call(USE_MAILBOX.of(circle), MailboxRequest(MailboxPlace(address, user, password), hint))
 
     def peers(self) -> Peers:

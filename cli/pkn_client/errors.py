@@ -1,4 +1,4 @@
-"""Errors of the daemon, and of the way to it."""
+"""Errors that the daemon reports, and errors of the connection to it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Suggestion(NamedTuple):
-    """Possible meaning of an ambiguous reference. `ref` can be typed instead; `label` is foreign text."""
+    """Candidate for an ambiguous reference. `ref` can be typed instead; `label` is untrusted text."""
 
     ref: str
     label: str
@@ -33,14 +33,14 @@ class Error(Exception):
 
 
 class NotRunning(Error):
-    """No daemon runs for this home."""
+    """Error raised when no daemon runs for this home."""
 
     def __init__(self, hint: str, message: str = "pknd is not running") -> None:
         super().__init__("not-running", message, hint)
 
 
 class Starting(NotRunning):
-    """A daemon runs for this home, but is still starting or already stopping."""
+    """Error raised when this home's daemon is still starting or already stopping."""
 
     def __init__(self) -> None:
         hint = "try again in a moment: opening a large store or updating the index takes a while"

@@ -1,4 +1,4 @@
-"""Process of a home's daemon, also while it starts or stops."""
+"""Lookup of the process id of a home's daemon, also while it starts or stops."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ _MAX_HEAD_BYTES = 64 * 1024
 
 
 class Reply(ReplyHead):
-    """Reply whose head has been read. A stream has no `length`.
+    """HTTP reply whose status line and headers have been read. A stream has no `length`.
 
     The constructor and reads of `body` raise BadReply, and the errors of `connection`.
     """
@@ -27,7 +27,7 @@ class Reply(ReplyHead):
 
 
 class _Body(io.RawIOBase):
-    """Body of `length` bytes, or else in chunks."""
+    """Reader of a reply's body: `length` bytes, or chunked if that is None."""
 
     def __init__(self, connection: io.BufferedReader, length: int | None) -> None:
         self._connection = connection

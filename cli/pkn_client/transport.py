@@ -35,8 +35,10 @@ _PIECE_BYTES = 256 * 1024
 
 
 class Content:
-    """Content of an item as it arrives; `size` is in bytes. `why_not` asks why the bytes after an offset are
-    missing.
+    """Content of an item as it arrives; `size` is in bytes.
+
+    If the transfer breaks off, `why_not` gets the offset, and asks the daemon for the reason. `errors`
+    returns the context manager that wraps the reading, to convert its errors.
     """
 
     def __init__(
@@ -91,7 +93,10 @@ class Content:
 
 
 class Transport:
-    """Untyped requests to one home's daemon. All methods raise Error, and NotRunning if no daemon answers."""
+    """Client for untyped requests to one home's daemon.
+
+    All methods raise Error, and NotRunning if no daemon answers.
+    """
 
     def __init__(
         self,
@@ -228,11 +233,11 @@ class Transport:
             connection.close()
 
     def _connect(self, connect: Callable[[], None]) -> None:
-        """Make one connection, so that a subclass can wait for a daemon."""
+        """Call `connect`. A subclass overrides this to wait for a daemon."""
         connect()
 
     def _convert_errors(self) -> AbstractContextManager[None]:
-        """Surround each call, so that a subclass can convert its errors."""
+        """Return the context manager that wraps each call. A subclass overrides it to convert errors."""
         return nullcontext()
 
     def _on_stalled(self, error: Error) -> None:

@@ -17,10 +17,11 @@ _MAX_FAILED_PROBES = 12
 
 
 class Watchdog:
-    """Thread that watches one request, and gives it up when the daemon answers nothing else either.
+    """Thread that watches one request, and aborts it when the daemon does not answer probes either.
 
     `probe` tells whether the daemon answers a small request within `PROBE_SECONDS`. `give_up` breaks the
-    connection, which ends the wait for it. `make_error` says what to do; `warn` gets it early in long work.
+    connection, which ends the wait for the reply. `make_error` returns the error with advice for the user. A
+    request that has made progress gets more time, and `warn` gets that error after its first failed probe.
     """
 
     def __init__(

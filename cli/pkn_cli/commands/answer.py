@@ -1,4 +1,4 @@
-"""`pkn answer`."""
+"""The command `pkn answer`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn ask`."""
+"""The command `pkn ask`."""
 
 from __future__ import annotations
 

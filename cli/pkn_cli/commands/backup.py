@@ -1,4 +1,4 @@
-"""`pkn backup`."""
+"""The command `pkn backup`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn block`."""
+"""The command `pkn block`."""
 
 from __future__ import annotations
 

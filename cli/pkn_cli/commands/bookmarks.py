@@ -1,4 +1,4 @@
-"""`pkn bookmarks`."""
+"""The command `pkn bookmarks`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn comment`."""
+"""The command `pkn comment`."""
 
 from __future__ import annotations
 

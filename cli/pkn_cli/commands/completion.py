@@ -1,4 +1,4 @@
-"""`pkn completion`."""
+"""The command `pkn completion`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn config`: list, get, set, unset, recognise-again."""
+"""The command `pkn config` and its subcommands: list, get, set, unset, recognise-again."""
 
 from __future__ import annotations
 
@@ -138,7 +138,10 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
 def _request_settings(
     app: App, route: Route[Any, Any], action: str, *arguments: str
 ) -> tuple[JsonObject, bool]:
-    """Ask the daemon, or the settings file if none runs. Return the reply, and whether a daemon runs."""
+    """Send a settings request to the daemon, or apply it to the settings file if no daemon runs.
+
+    Return the reply, and whether a daemon runs.
+    """
     try:
         return app.client.json(route.of(*arguments[:1]), *map(SettingRequest, arguments[1:])), True
     except NotRunning:

@@ -1,4 +1,4 @@
-"""`pkn connect`."""
+"""The command `pkn connect`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn cut`."""
+"""The command `pkn cut`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn demo`."""
+"""The command `pkn demo`."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def demo(app: App, web: bool) -> None:
 
 
 def _keep_running(app: App, people: list[Person], *, web: bool) -> None:
-    """Keep the daemons running for as long as somebody can use them."""
+    """Keep the daemons running until Ctrl-C, if the user has a terminal or a browser to use them."""
     has_terminal = can_ask() and is_terminal(sys.stdout)
     if not (has_terminal or web):
         return
@@ -86,7 +86,7 @@ def _command_line_for(person: Person, argument: str) -> str:
 
 
 def _pkn_executable() -> str:
-    """Return how another terminal starts this pkn. It may not be installed for good."""
+    """Return the name or path that starts this pkn in another terminal. It may not be on the PATH."""
     own_path = shutil.which("pkn", path=Path(sys.executable).parent)
     on_path = shutil.which("pkn")
     if own_path is None or (on_path is not None and Path(on_path).samefile(own_path)):

@@ -1,4 +1,4 @@
-"""`pkn device`: the user's own machines."""
+"""The command `pkn device`, which manages the user's own machines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn diff`."""
+"""The command `pkn diff`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn doctor`."""
+"""The command `pkn doctor`."""
 
 from __future__ import annotations
 

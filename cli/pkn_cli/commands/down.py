@@ -1,4 +1,4 @@
-"""`pkn down`."""
+"""The command `pkn down`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn edit`."""
+"""The command `pkn edit`."""
 
 from __future__ import annotations
 
@@ -175,7 +175,10 @@ def edit(
 
 
 def _request_from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
-    """Let the user change a text. A refusal comes first, so that no writing is in vain."""
+    """Let the user edit an item or comment in the editor, and return its id and the edit request.
+
+    Permissions are checked first, so that the user does not write in vain.
+    """
     if (comment := find_comment(app, item)) is not None:
         if not comment.own or suggest:
             raise Failure(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")

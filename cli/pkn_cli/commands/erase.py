@@ -1,4 +1,4 @@
-"""`pkn erase`."""
+"""The command `pkn erase`."""
 
 from __future__ import annotations
 

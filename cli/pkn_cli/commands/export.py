@@ -1,4 +1,4 @@
-"""`pkn export`."""
+"""The command `pkn export` and its subcommands."""
 
 from __future__ import annotations
 
@@ -282,7 +282,7 @@ def _export_folder(
 
 
 def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
-    """Name what is not in an export.
+    """Print the files that were left out of an export, and fail if there are any.
 
     Raises:
         ReportedFailure: there is something.

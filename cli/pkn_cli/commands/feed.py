@@ -1,4 +1,4 @@
-"""`pkn feed`: add, list, read, refresh, remove, export, serve."""
+"""The command `pkn feed` and its subcommands: add, list, read, refresh, remove, export, serve, get."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ _MAX_LISTED_PROBLEMS = 10
 
 
 class _DurationType(click.ParamType[int]):
-    """Time such as 30m, 4h or 1d, in milliseconds."""
+    """Parameter type of a duration such as 30m, 4h or 1d, which it converts to milliseconds."""
 
     name = "time"
 
@@ -334,7 +334,7 @@ def _list_served_feeds(app: App) -> None:
 
 
 def _choice_as_options(choice: FeedChoice) -> str:
-    """Write a choice of items as the options that make it."""
+    """Format a feed's choice of items as the command-line options that would select them."""
     arguments = [
         *(f"--tag {tag}" for tag in choice.tags),
         *([f"--author {choice.author}"] if choice.author else []),

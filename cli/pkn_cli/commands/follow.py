@@ -1,4 +1,4 @@
-"""`pkn follow`."""
+"""The command `pkn follow`."""
 
 from __future__ import annotations
 
@@ -191,7 +191,7 @@ def follow(
 
 
 def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
-    """Share the files that wait. The request names them, so that a later one is not among them."""
+    """Share the files that were kept back. The request lists them, so that no later file is included."""
     if (folder := _find_followed_folder(app, path)) is None:
         raise Failure(
             ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
@@ -268,7 +268,7 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
 
 
 def _describe_audience(audience: str) -> str:
-    """Name the people of an audience."""
+    """Describe an audience in plain words, such as "the people you trust"."""
     return {"private": "you alone", "trusted": "the people you trust", "public": "everybody"}.get(
         audience, sanitized(audience)
     )
@@ -279,7 +279,7 @@ def _describe_state(folder: FollowedFolder) -> str:
 
 
 def _print_file_problems(app: App, folders: Sequence[FollowedFolder]) -> None:
-    """Name files that failed, items of deleted files, and items that too many people have."""
+    """Print the files that failed, the items of deleted files, and the items with too many readers."""
     failed = tuple(file for followed in folders for file in followed.failed)
     if failed:
         print_failed_files(app, failed)

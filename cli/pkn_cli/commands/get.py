@@ -1,4 +1,4 @@
-"""`pkn get`."""
+"""The command `pkn get`."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
 
 
 def _warn_of_missing_versions(app: App, item: str) -> None:
-    """Say if the content lacks a version. It is written already, so a failure changes nothing."""
+    """Warn if the content leaves out a version. It is written already, so a failure here is ignored."""
     with suppress(Failure):
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
         for line in conflict_lines(detail) if detail.id in detail.heads else ():

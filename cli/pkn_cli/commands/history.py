@@ -1,4 +1,4 @@
-"""`pkn history`."""
+"""The command `pkn history`."""
 
 from __future__ import annotations
 

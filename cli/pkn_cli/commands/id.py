@@ -1,4 +1,4 @@
-"""`pkn id`."""
+"""The command `pkn id`."""
 
 from __future__ import annotations
 

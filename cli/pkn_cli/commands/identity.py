@@ -1,4 +1,4 @@
-"""`pkn identity`: show, recovery-words."""
+"""The command `pkn identity` and its subcommands: show, recovery-words."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn import`."""
+"""The command `pkn import`, and the plan and report that `pkn follow` also prints."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ from pkn_protocol.control.work import (
     Work,
 )
 
-# Most lines about single files; --json has all of them.
+# Limit on the lines about single files. --json has all of them.
 _MAX_FILE_LINES = 10
 _MAX_CAUTION_LINES = 100
-"""The user has to check each of these files."""
+"""Higher limit for the lines about files that the user has to check one by one."""
 _PLAN_COLUMNS = 100
 
 
@@ -202,6 +202,10 @@ def resolve_import_path(path: str) -> str:
 
 
 def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, object]:
+    """Run an import with a progress line, and return its summary.
+
+    If an older daemon refuses a key of the request, try again without that key.
+    """
     try:
         return run_with_widen_fallback(app, IMPORT, request, activity)
     except Failure as failure:
@@ -216,7 +220,7 @@ def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, obj
 
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
-    """Name the files that were kept back, and ask whether they go out."""
+    """List the files that were kept back, and ask whether to share them."""
     for file in kept_back[:_MAX_CAUTION_LINES]:
         click.echo(sanitized(f"{short_path(file.path)}: {file.note}"), err=True)
     if len(kept_back) > _MAX_CAUTION_LINES:
@@ -227,7 +231,7 @@ def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
 def run_with_widen_fallback(
     app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, activity: str
 ) -> dict[str, object]:
-    """Run an import. An older daemon does not know `widen`, and needs none."""
+    """Run an import or follow request. Retry without `widen` for an older daemon, which needs none."""
     try:
         return run_with_progress(app, route, request, activity)
     except Failure as failure:
@@ -237,7 +241,7 @@ def run_with_widen_fallback(
 
 
 def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool) -> ImportRequest:
-    """Ask about each secret and each kind of clutter, and return the request with what the user wants."""
+    """Ask about each secret and each kind of ignored file, and return a request with the chosen paths."""
     if not should_ask:
         raise Failure(
             "usage",
@@ -259,7 +263,7 @@ def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool)
 
 
 def show_plan(app: App, plan: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
-    """Name the files for each audience, on stderr."""
+    """Print the import's plan on stderr: which files go to which audience."""
     if app.json:
         return
     from pkn_cli.output.import_plan import plan_lines
@@ -306,7 +310,7 @@ def _audience_counts(summary: ImportSummary) -> str:
 
 
 def _offer_retraction(app: App, earlier_items: Sequence[LeftItem]) -> None:
-    """Offer to retract the items that more people have than their files say now."""
+    """Offer to retract the earlier items that have more readers than their files now allow."""
     items = tuple(
         dict.fromkeys(earlier_item.id for earlier_item in earlier_items if _is_too_wide(earlier_item))
     )
@@ -351,6 +355,7 @@ def _describe_new_audience(earlier_item: LeftItem) -> str:
 
 
 def _is_too_wide(earlier_item: LeftItem) -> bool:
+    """Tell whether a file's earlier item has readers that the file no longer allows."""
     if earlier_item.too_wide is None:
         # An older daemon does not say.
         return earlier_item.audience != "private" and earlier_item.now != "public"
@@ -366,9 +371,10 @@ def report_import(
     should_ask: bool = False,
     pages: bool = False,
 ) -> None:
-    """Print the summary. `plan_was_shown`: the plan named what is left out.
+    """Print an import's summary, and fail if a file failed or a bundle is damaged.
 
-    `should_ask`: the user can answer.
+    `plan_was_shown` means that the plan has already listed what is left out. `should_ask` means that the user
+    can answer prompts.
     """
     summary = read(ImportSummary, reply)
     if app.json:
@@ -417,7 +423,7 @@ def _is_empty(summary: ImportSummary) -> bool:
 
 
 def _print_bundles(app: App, summary: ImportSummary) -> None:
-    """Print a line for each bundle, and on stderr what is not stored of it."""
+    """Print a line for each bundle, and on stderr the parts of it that were not stored."""
     for bundle in summary.bundles:
         name = sanitized(short_path(bundle.path))
         if summary.dry_run:
@@ -470,7 +476,7 @@ def print_failed_files(app: App, failed: Sequence[FailedFile]) -> None:
 
 
 def print_ignored_files(app: App, ignored: Sequence[IgnoredFile]) -> None:
-    """Name the secrets that were left out, and count the rest. Hidden files are not mentioned."""
+    """List the secrets that were left out, and count the other ignored files, except hidden ones."""
     secrets = [file for file in ignored if file.secret]
     others = [file for file in ignored if not file.secret and file.note != HIDDEN]
     _print_first_lines(app, [f"{short_path(file.path)} was left out: {file.note}" for file in secrets])
@@ -484,7 +490,7 @@ def print_ignored_files(app: App, ignored: Sequence[IgnoredFile]) -> None:
 
 
 def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb: str = "import") -> None:
-    """Print notes about single files on stderr, and count the rest of many."""
+    """Print notes about single files on stderr. Long lists are cut short, with a count of the rest."""
     _print_first_lines(
         app, [f"{short_path(file.path)}: {file.note}" for file in summary.notes if not file.lacks_text]
     )

@@ -1,4 +1,4 @@
-"""`pkn invite`: new, list, show, remove."""
+"""The command `pkn invite` and its subcommands: new, list, show, remove."""
 
 from __future__ import annotations
 

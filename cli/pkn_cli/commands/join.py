@@ -1,4 +1,4 @@
-"""`pkn join`."""
+"""The command `pkn join`."""
 
 from __future__ import annotations
 
@@ -39,6 +39,8 @@ from pkn_protocol.invitations.text import is_friend_invitation
 
 
 class _MailArgumentCommand(PknCommand):
+    """Command that accepts a pasted email as an argument, even one that begins with dashes."""
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # A forwarded mail begins with dashes, and is no option.
         return super().parse_args(ctx, [f" {word}" if "\n" in word else word for word in args])

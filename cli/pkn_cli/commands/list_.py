@@ -1,4 +1,4 @@
-"""`pkn list`."""
+"""The command `pkn list`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
 DEFAULT_LIMIT = 50
 MAX_ITEMS = 1_000_000
-# Most items in one reply of the control API; a longer list takes several.
+# Limit on the items in one reply of the control API. A longer list takes several requests.
 _PAGE_SIZE = 1_000
 
 
@@ -164,7 +164,7 @@ def _tree_request(item_filter: ListFilter, folder: str, limit: int) -> TreeReque
 
 
 def _fetch_pages(app: App, item_filter: ListFilter, limit: int) -> JsonObject:
-    """Fetch as many pages as `limit` asks for, and join them."""
+    """Fetch up to `limit` items in as many requests as needed, and join them into one reply."""
     items: list[JsonObject] = []
     cursor: str | None = None
     while True:

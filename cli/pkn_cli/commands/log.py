@@ -1,4 +1,4 @@
-"""`pkn log`."""
+"""The command `pkn log`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`pkn mcp`."""
+"""The command `pkn mcp`."""
 
 from __future__ import annotations
 

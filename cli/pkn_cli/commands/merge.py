@@ -1,4 +1,4 @@
-"""`pkn merge`."""
+"""The command `pkn merge`."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def _request_merge(app: App, item: str, request: MergeRequest) -> tuple[object, 
 
 
 def _merge_by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[object, Merged]:
-    """Let the user decide between wordings. A text that is not accepted is kept in a file."""
+    """Let the user resolve the conflicts in the editor. A text that is not accepted is kept in a file."""
     text = merged.text or ""
     reason = f"{count(merged.conflicts, 'place')} changed in several versions"
     if not merged.is_based:

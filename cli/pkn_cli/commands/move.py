@@ -1,4 +1,4 @@
-"""`pkn move`."""
+"""The command `pkn move`."""
 
 from __future__ import annotations
 
@@ -88,7 +88,10 @@ def move_item(
     yes: bool,
     **option_values: Any,
 ) -> None:
-    """Do what `move_options` say, with a folder's title or a new kind."""
+    """Move an item or folder within its tree, or change its readers, as the `move_options` specify.
+
+    It may also give a folder a title or, with new readers, give an item a new kind.
+    """
     sharing_flags = {name: option_values.pop(name) for name in ("keep", "others", "signatures")}
     move_request = MoveRequest(folder, **option_values)
     positions = (move_request.before is not None) + (move_request.after is not None) + move_request.first
@@ -112,7 +115,7 @@ def move_item(
 
 
 def _move_in_tree(app: App, target: str, request: MoveRequest) -> None:
-    """Move, order or title an item, or a folder if `target` ends in a slash."""
+    """Move, reorder or retitle an item, or a folder if `target` ends in a slash."""
     request = replace(request, folder=target) if target.endswith("/") else replace(request, item=target)
     reply = run_with_progress(app, MOVE, request, "moving")
     summary = read(MoveSummary, reply)

@@ -1,4 +1,4 @@
-"""`pkn news`."""
+"""The command `pkn news`."""
 
 from __future__ import annotations
 

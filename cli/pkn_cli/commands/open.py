@@ -60,7 +60,7 @@ _SAFE_SUFFIXES = {
     "video/webm": (".webm",),
     "video/x-matroska": (".mkv",),
 }
-"""Types that programs show and do not run, each with its suffixes. The first one is the usual one."""
+"""Media types that programs show but do not run, each with its suffixes, the usual one first."""
 
 
 @command(
@@ -101,7 +101,7 @@ def open_item(app: App, item: str) -> None:
 
 
 def _choose_file_name(item: str, detail: ItemDetail) -> str:
-    """Return a harmless file name with a suffix of its type.
+    """Return a safe file name with a suffix that fits the item's media type.
 
     Raises:
         Failure: there is nothing to open, or the content could run.

@@ -100,7 +100,7 @@ def _print_peers(app: App, listing: Peers) -> None:
 
 
 def _print_obstacles(app: App, listing: Peers) -> None:
-    """Print to standard error, so that scripts find the table alone."""
+    """Print connection problems and advice to standard error, so that scripts get only the table."""
     if advice := advice_on_strangers(listing.peers):
         app.note(advice)
     for peer in listing.unreached:

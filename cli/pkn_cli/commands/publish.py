@@ -34,7 +34,7 @@ _URL = re.compile(r"https?://\S+", re.IGNORECASE)
 _OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
 """Minus signs and their like, which Unicode does not count as dashes."""
 _MAX_COUNTED_FILES = 100_000
-# Errors that everything after it would meet, too.
+# Errors that would make all the remaining files fail too.
 _FATAL_ERROR_CODES = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
 )
@@ -142,7 +142,10 @@ def publish(
 
 
 def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
-    """Publish nothing if a missing file looks like a slip in --to, since the rest would get other readers."""
+    """Publish nothing if a missing file looks like a mistyped --to.
+
+    The other files would get the wrong readers.
+    """
     missing = [
         word for word in arguments if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))
     ]
@@ -164,7 +167,7 @@ def _begins_with_dash(word: str) -> bool:
 
 
 def _is_audience(app: App, word: str) -> bool:
-    """Ask the daemon, which knows the names of teams and people."""
+    """Tell whether a word names an audience. The daemon is asked about names of teams and people."""
     if word.casefold() in ("private", "trusted", "public", "me"):
         return True
     if "/" in word or os.sep in word:
@@ -199,7 +202,10 @@ def _publish_source(app: App, request: PublishRequest, source: dict[str, str]) -
 def _send_with_confirmation(
     app: App, request: PublishRequest, source: dict[str, str], *, is_old_daemon: bool = False
 ) -> JsonObject:
-    """Send a request, and ask if it holds keys or covered pictures. The daemon checks the readers first."""
+    """Send a publish request, and ask the user to confirm if the content has keys or covered pictures.
+
+    The daemon checks the readers first.
+    """
     try:
         return _send(
             app, replace(request, can_ask="path" in source and can_ask() and not is_old_daemon), source

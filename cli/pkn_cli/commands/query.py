@@ -148,7 +148,11 @@ def _offer_team_searches(app: App, teams: tuple[str, ...]) -> None:
 
 
 def _wait_for_final_result(app: App, request: QueryRequest) -> JsonObject:
-    """Return the stream's last result. Until it comes, a terminal shows the first, or the order by words."""
+    """Run a query, and return its final result.
+
+    Meanwhile a terminal previews the first result, or the hits as ranked by words before the ranking by
+    meaning.
+    """
     events = app.client.lines(QUERY, request)
     with StatusLine("searching", enabled=not app.json):
         event = next(events)

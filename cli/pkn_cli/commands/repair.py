@@ -30,7 +30,7 @@ from pkn_system import system
 _RETRY_TIMEOUT_SECONDS = 10.0
 _RETRY_DELAY_SECONDS = 0.1
 _MAX_LISTED_NAMES = 20
-"""Most titles and files on a terminal; --json has up to 1,000."""
+"""Maximum number of titles or files in a printed list; --json has up to 1,000."""
 
 
 @command(
@@ -71,9 +71,12 @@ def repair(app: App, yes: bool) -> None:
 
 @contextmanager
 def _repair_lock(app: App) -> Iterator[None]:
-    """Wait for another repair of this home. Otherwise one stops the daemon that the other is starting."""
+    """Hold this home's repair lock, waiting for any other repair to end.
+
+    Otherwise one repair would stop the daemon that the other is starting.
+    """
     with ExitStack() as stack:
-        # If the home takes no file, the repair says why.
+        # If no file can be created in the home, the repair reports why.
         with suppress(OSError), StatusLine("waiting for another repair", enabled=not app.json):
             descriptor = system.open_descriptor(app.home / "repair.lock", os.O_RDWR | os.O_CREAT)
             stack.callback(os.close, descriptor)
@@ -105,7 +108,10 @@ def _stop_and_repair(app: App) -> JsonObject:
 
 
 def _is_refusing_writes(app: App) -> bool:
-    """Tell whether the daemon met damage that has gone since, as after a disk was away."""
+    """Tell whether the daemon refuses writes because it has met damage.
+
+    The damage may have gone since, as when a disk was briefly disconnected.
+    """
     try:
         return bool(app.client.json(STATUS).get("damaged"))
     except NotRunning:

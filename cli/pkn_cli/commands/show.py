@@ -166,7 +166,7 @@ def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
 
 
 def _should_ask_go_between(detail: ItemDetail) -> bool:
-    """Tell whether a go-between may have news of an item, or the items that it links."""
+    """Tell whether a go-between may have updates to an item, or have the items that it links to."""
     is_public_page_edit = (detail.kind, detail.audience) == ("page", "public") and detail.id != detail.item
     return detail.id in detail.heads and bool(
         detail.through or is_public_page_edit or len(detail.links) > len(detail.linked)
@@ -194,7 +194,7 @@ def _fetch_text(app: App, item: str, timeout_s: float) -> None:
 
 
 def _read_answer_notes(app: App, question: ItemDetail) -> dict[str, str]:
-    """Read the notes that came with a question's answers, as far as they are on this machine."""
+    """Return the texts of the notes that came with a question's answers, by id. Nothing is fetched."""
     ids = [] if app.json else [comment.note.id for comment in question.comments if comment.note]
     notes = {note: app.client.call(ITEM.of(note), ShowOptions(fetch=False)) for note in filter(None, ids)}
     return {note: detail.text for note, detail in notes.items() if detail.text}

@@ -168,7 +168,7 @@ comment_options = options.hidden(
 def run_comment_options(
     item: str, text: tuple[str, ...], option_values: Mapping[str, Any], *, has_other_marks: bool
 ) -> bool:
-    """Run the subcommand that `comment_options` name. False if they name none."""
+    """Run the subcommand that a sign-off flag of `pkn comment` stands for. Return False if none is set."""
     used_flags = [
         name.replace("_", "-").replace("people", "person") for name, value in option_values.items() if value
     ]

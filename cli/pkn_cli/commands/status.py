@@ -153,7 +153,10 @@ def _describe_backup(backup: NightlyBackup | None) -> str:
 
 
 def _describe_clock_offset(state: Status) -> str:
-    """An older daemon has no alert that names the computer."""
+    """Describe how far this machine's clock differs from the peers', unless an alert already does.
+
+    An older daemon has no alert that names the computer.
+    """
     offset_s = state.clock_off_s
     if offset_s is None or any(alert.code == CLOCK for alert in state.alerts):
         return ""
@@ -165,5 +168,5 @@ def _describe_clock_offset(state: Status) -> str:
 
 
 def _missing_name_hint(state: Status) -> str:
-    """A recovered home gets its name from friends."""
+    """Return advice on setting a name. A recovered home needs none: it gets its name from friends."""
     return "" if state.recovered else f"no name is set yet; choose one with {typed('up --name NAME')}"

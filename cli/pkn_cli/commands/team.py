@@ -490,6 +490,7 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 
 
 def _print_continuations(app: App, circle: Circle) -> None:
+    """Print the offers to continue a team and how to answer them, or how to continue one without admins."""
     for continuation in circle.continuations:
         app.note(
             f"{_member_name(continuation.founder)} continues {circle.name!r} as its admin, and "
@@ -503,6 +504,7 @@ def _print_continuations(app: App, circle: Circle) -> None:
 
 
 def _print_change(app: App, circle: Circle, ending_verb: str = "") -> None:
+    """Print a team after a change, or that the user has left or deleted it, and then any warnings."""
     if ending_verb and not (ending_verb == "left" and circle.warnings and circle.joined):
         app.say(f"You have {ending_verb} {sanitized(circle.name)}")
     else:

@@ -78,10 +78,10 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
 
 
 def _find_person(app: App, reference: str, *, accept_claimed_name: bool) -> Person:
-    """Find the person.
+    """Look up a person.
 
-    `accept_claimed_name` also takes a name that only one person claims, since the user sees the
-    fingerprint.
+    `accept_claimed_name` also accepts a name that only one person claims. That is safe only because the user
+    then sees the fingerprint.
     """
     try:
         return app.client.call(PERSON.of(reference))
@@ -96,7 +96,7 @@ def _find_person(app: App, reference: str, *, accept_claimed_name: bool) -> Pers
 
 
 def _confirm_fingerprint(app: App, person: Person) -> None:
-    """Show what the user needs to decide, also with --json, and ask."""
+    """Show a person's claimed name and fingerprint, also with --json, and ask the user to confirm them."""
     click.echo(f"They say:     {claimed_name(person.name or '')}", err=True)
     click.echo(f"Fingerprint:  {sanitized(person.fingerprint)}", err=True)
     if person.trust is Trust.BLOCKED:

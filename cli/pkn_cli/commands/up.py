@@ -93,6 +93,7 @@ def _start(
     invitation: str | None,
     browser_asks_name: bool,
 ) -> None:
+    """Start the daemon, with a recovery or a join if requested. If it already runs, print its status."""
     if new_key:
         recover, options = True, [*options, "--new-key"]
     try:
@@ -134,7 +135,7 @@ def _start(
 
 
 def _lacks_name(status: JsonObject) -> bool:
-    """A recovered home gets its name from friends."""
+    """Tell whether the user still has to choose a name. A recovered home gets its name from friends."""
     return not status["name"] and not status.get("recovered")
 
 
@@ -159,7 +160,7 @@ def _start_and_join(app: App, options: list[str], invitation: str) -> None:
 
 
 def _cannot_join_failure(app: App, invitation: str) -> Failure:
-    """Say why a running daemon cannot join."""
+    """Return the failure that explains why a running daemon cannot join another machine."""
     own_invitations = app.client.call(INVITATIONS).invitations
     if any(own_invitation.invitation in invitation.upper() for own_invitation in own_invitations):
         return Failure("conflict", "this machine made this invitation", "use it on the new machine")

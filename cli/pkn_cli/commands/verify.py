@@ -111,9 +111,9 @@ def _read_file_start(typed: str) -> bytes | None:
 
 
 def _not_an_export_failure(path: str, file_start: bytes, item_failure: Failure | None = None) -> Failure:
-    """Refuse a file without signatures.
+    """Return the failure for a file that has no signatures.
 
-    Scripts still get the code and status of the failure `item_failure`.
+    `item_failure` came from looking `path` up as an item. Scripts still get its code and status.
     """
     hint = f"ask for the .jsonl file from: {shell_command('pkn export signatures ITEM FILE.jsonl')}"
     if is_readers_table(file_start):
@@ -179,7 +179,7 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
 
 
 def _describe_signer(mark: CheckedMark) -> str:
-    """Show the name in a signature, which is proven, and the exporter's name for its key if that differs."""
+    """Return the proven name in a signature, with the exporter's name for its key if that differs."""
     signer, name = (" ".join(sanitized(text).split()) for text in (mark.signer, mark.name))
     return signer if name in ("", signer) else f"{signer or 'no name'} (the exporter says: {name})"
 

@@ -55,7 +55,7 @@ def watch() -> None:
     """
 
 
-# Subcommands would take "page" and "folder" from the words that can be watched for.
+# These are options, since subcommands would keep users from watching for the words "page" and "folder".
 _page_option = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
 _folder_option = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
 _circle_option = options.team("The team that has the folder, or the matches.")
@@ -230,7 +230,7 @@ def list_watches(app: App) -> None:
 
 
 def _format_filters(saved: Watch) -> str:
-    """Return the filters that do not already stand among the words."""
+    """Format a saved question's filters, except those that its query already contains."""
     filters = [
         *(("tag", tag) for tag in saved.tags),
         *([("author", person_ref(saved.author, saved.author_name))] if saved.author else []),

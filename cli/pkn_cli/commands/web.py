@@ -59,7 +59,7 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
 
 
 def _print_pairing(app: App, pairing: Pairing) -> None:
-    """Print the advice first, so that the code stays on a small screen."""
+    """Print a pairing's QR code and address. The advice comes first, so a small screen keeps the code."""
     app.note(f"open this on your phone; it pairs one browser, until {format_time(pairing.expires)}")
     app.note("that browser will read all your notes and write as you, so show it to nobody else")
     if pairing.proxy_to:

@@ -28,13 +28,13 @@ from pkn_system import system
 
 SAMPLE_NOTES_FOLDER = Path(__file__).with_name("gardens")
 DEADLINE_SECONDS = 60.0
-"""Time for a record to arrive, on a very busy machine."""
+"""Longest wait for a record to arrive. It allows for a very busy machine."""
 _COMMAND_TIMEOUT_SECONDS = 600.0
 _POLL_SECONDS = 0.05
 _LOG_TAIL_LINES = 20
 _SHOWN_LINK_CHARS = 12
-# In a file, so that they also hold after a restart. The browser's cookie is named after the port, so the
-# usual port would sign the user out of their real pkn.
+# The settings go into a file, so that they also apply after a restart. The browser's cookie is named after
+# the port, so the usual port would sign the user out of their real pkn.
 _CONFIG_TEMPLATE = """listen = "127.0.0.1:0"
 mdns = {mdns}
 open_port = false
@@ -44,7 +44,7 @@ web_port = "any"
 
 
 class DemoFailed(Failure):
-    """A step did not show what it should."""
+    """Failure of a demo step, which did not have the expected result."""
 
     def __init__(self, message: str) -> None:
         super().__init__("demo-failed", f"the demo failed: {message}", "please report this line")
@@ -67,7 +67,7 @@ def print_step(step: Step) -> None:
 
 
 class Person:
-    """An invented person. `on_step` gets each command that is to be shown."""
+    """An invented person with a home and a daemon. `on_step` is called with each command that is shown."""
 
     def __init__(self, name: str, folder: Path, *, mdns: bool, on_step: Callable[[Step], None]) -> None:
         self.name = name
@@ -93,7 +93,7 @@ class Person:
             shutil.rmtree(socket_folder, ignore_errors=True)
 
     def import_sample_notes(self, *, show: bool = True) -> None:
-        # A copy, since the ignore file of a virtual environment leaves out all that lies in it.
+        # Import a copy, since a virtual environment's ignore file excludes everything inside it.
         notes_folder = self.home.parent / "gardens" / self.name.lower()
         shutil.copytree(SAMPLE_NOTES_FOLDER / notes_folder.name, notes_folder, copy_function=shutil.copyfile)
         notes_folder.chmod(0o700)
@@ -136,7 +136,7 @@ class Person:
         self, words: Sequence[str], text: str, *, stdout: int | None = subprocess.PIPE
     ) -> tuple[int, str, str]:
         pipes = {"stdin": subprocess.PIPE, "stdout": stdout, "stderr": subprocess.PIPE}
-        # Apart, so that Ctrl-C reaches only the demo, which decides when a command may end.
+        # Start it detached, so that Ctrl-C reaches only the demo, which decides when a command may end.
         with system.start_detached([*self.program, *words], environment=self.environment, **pipes) as process:
             try:
                 output, errors = process.communicate(text.encode(), timeout=_COMMAND_TIMEOUT_SECONDS)
@@ -151,7 +151,7 @@ class Person:
         return " ".join(["pkn", *map(self._shorten_argument, words)])
 
     def _shorten_argument(self, argument: str) -> str:
-        """Write a word as the person would type it."""
+        """Shorten and quote a command's argument for display, as the person would type it."""
         if argument.startswith("PKN"):
             return argument[:_SHOWN_LINK_CHARS] + "…"
         return system.shell_quote(item_ref(argument.removeprefix(f"{self.home.parent}{os.sep}")))
@@ -161,7 +161,10 @@ class Person:
 def demo_people(
     *names: str, mdns: bool = False, on_step: Callable[[Step], None] = print_step
 ) -> Iterator[list[Person]]:
-    """Make a home for each name. At the end, also after Ctrl-C, stop the daemons and delete the homes."""
+    """Yield a person with a temporary home for each name.
+
+    At the end, also after Ctrl-C, the daemons are stopped and the homes deleted.
+    """
     people: list[Person] = []
     with interrupt_on_signals():
         folder = Path(tempfile.mkdtemp(prefix="pkn-demo-")).resolve()
@@ -179,13 +182,13 @@ def demo_people(
 
 
 def run_in_parallel(people: Sequence[Person], action: Callable[[Person], object]) -> None:
-    """Let all people do the same at once, and wait for the last of them."""
+    """Run `action` for all people in parallel, and wait until all have finished."""
     with defer_interrupts(), ThreadPoolExecutor(max(len(people), 1)) as pool:
         list(pool.map(action, people))
 
 
 def wait_for(description: str, condition: Callable[[], bool]) -> None:
-    """Ask again until it is so.
+    """Poll until `condition` is true.
 
     Raises:
         DemoFailed: the deadline has passed.

@@ -17,7 +17,7 @@ _EXIT_COMMANDS = ("exit", "quit", "q")
 
 
 def run_prompt(people: Sequence[Person]) -> None:
-    """Run each typed line as the person whom it names first, until the user leaves."""
+    """Read commands until the user exits, and run each as the person named by its first word."""
     with suppress(ImportError):  # It gives the line a history. Windows' console has its own.
         import readline  # noqa: F401
 
@@ -38,7 +38,7 @@ def run_prompt(people: Sequence[Person]) -> None:
 
 
 def split_line(line: str, *, separator: str = os.sep) -> list[str]:
-    """Split a line as a shell does. A backslash escapes nothing where it is the `separator` of folders."""
+    """Split a line as a shell does. A backslash is no escape if it is the path `separator`."""
     splitter = shlex.shlex(line, posix=True)
     splitter.whitespace_split = True
     splitter.commenters = ""
@@ -47,7 +47,10 @@ def split_line(line: str, *, separator: str = os.sep) -> list[str]:
 
 
 def _run_line(people: Sequence[Person], previous: Person, words: list[str]) -> Person:
-    """Run a line, and return its person. A pasted hint begins with pkn, and is for the previous one."""
+    """Run a line, and return the person who ran it.
+
+    A line that begins with pkn, such as a pasted hint, runs as the previous person.
+    """
     by_name = {person.name.lower(): person for person in people}
     person = previous if words[0] == "pkn" else by_name.get(words[0].lower())
     if person is None:

@@ -10,7 +10,7 @@ NAMES = ("Ada", "Chiara", "Bruno")
 INTRODUCTION = "Chiara is a friend of Ada and of Bruno. Ada has never heard of Bruno."
 _NOTE = "The key is behind the windsock."
 _QUERY = ("dandelion", "parachute", "--limit", "1")
-"""Only Bruno has written about this."""
+"""Arguments of a query on a subject that only Bruno has written about."""
 
 
 def prepare(ada: Person, chiara: Person, bruno: Person) -> None:
@@ -28,7 +28,7 @@ def prepare(ada: Person, chiara: Person, bruno: Person) -> None:
 
 
 def play(ada: Person, chiara: Person, run_command: Callable[..., object]) -> None:
-    """Play the story. `run_command` runs a person's command."""
+    """Play the story. `run_command` runs a person's command and shows it."""
     run_command(chiara, "peers")
     run_command(ada, "publish", "-m", _NOTE)
     wait_for("Ada's note to reach Chiara", lambda: _has_hits(chiara, "windsock", "--local"))

@@ -1,1 +1,1 @@
-"""What the icon runs: `python -m pkn_cli.desktop [FILE]`. Installers call it too."""
+"""The program behind the desktop icon: `python -m pkn_cli.desktop [FILE]`. Installers call it too."""

@@ -1,4 +1,4 @@
-"""The command line of the icon."""
+"""Command line of the program behind the desktop icon."""
 
 from __future__ import annotations
 

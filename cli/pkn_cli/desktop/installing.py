@@ -1,4 +1,7 @@
-"""The steps that start.py and the setup for Windows share."""
+"""Installation steps shared by start.py and the Windows setup.
+
+Each function's name is also an option of `python -m pkn_cli.desktop`, and its docstring is the help text.
+"""
 
 from __future__ import annotations
 

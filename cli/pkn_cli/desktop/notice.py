@@ -1,4 +1,4 @@
-"""What the icon says by a notification, when it has neither a browser nor a terminal."""
+"""Desktop notifications, for errors of the icon when there is neither a browser nor a terminal."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import suppress
 from pkn_system import system
 
 _DISPLAY_SECONDS = 15.0
-"""Windows and GNOME take a notification away when its sender ends."""
+"""Time to stay running, since Windows and GNOME remove a notification when its sender exits."""
 
 
 def notify(title: str, text: str) -> None:

@@ -1,4 +1,4 @@
-"""A click on the icon or on an invitation."""
+"""Handling of a click on the desktop icon or on an invitation file."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pkn_protocol.control.status import OPEN_BROWSER
 from pkn_system import system
 
 _DOUBLE_CLICK_SECONDS = 5.0
-"""A later click opens another tab: the user may have closed the first."""
+"""Time in which a second click is ignored. A later one opens a tab: the user may have closed the first."""
 _STARTING_VIEW = View("pkn is starting…", "This page goes on by itself.")
 _SLOW_START_VIEW = View(
     "pkn is starting…", "This takes longer than usual. If it never ends, restart your computer."
@@ -36,7 +36,7 @@ _FAILURE_ADVICE = (
 
 
 def open_pkn(app: App, file: Path | None) -> None:
-    """Open a tab that ends in pkn, or says why it cannot.
+    """Start the daemon, and open a browser tab that shows pkn or says why it cannot.
 
     Raises:
         Failure: no browser came, so the user has seen nothing.
@@ -48,6 +48,7 @@ def open_pkn(app: App, file: Path | None) -> None:
 
 
 def _start_and_get_outcome(app: App, file: Path | None, tab: Tab) -> str | View:
+    """Start the daemon, and return the address that the tab is to open, or a view of the error."""
     try:
         invitation = None if file is None else read_invitation_file(file)
     except Failure as error:
@@ -72,6 +73,7 @@ def _start_and_get_outcome(app: App, file: Path | None, tab: Tab) -> str | View:
 
 
 def describe_error(error: Exception) -> str:
+    """Return an error's message for the user, with a failure's message and hint as sentences."""
     if isinstance(error, Failure):
         parts = filter(None, (error.message.removeprefix("pknd did not start: "), error.hint))
         return " ".join(f"{_capitalise(part).removesuffix('.')}." for part in parts)
@@ -87,7 +89,7 @@ def _capitalise(text: str) -> str:
 
 @contextmanager
 def _debounce_click(home: Path) -> Iterator[bool]:
-    """Yield False while a click of a moment ago is opening its tab."""
+    """Yield whether this is the first click: False while a recent click is still opening its tab."""
     with ExitStack() as stack:
         try:
             # Not in the home, which only the daemon may make.

@@ -22,7 +22,7 @@ from pkn_cli.failures import Failure
 
 _HOST = "127.0.0.1"
 _FIRST_PAGE_DELAY_SECONDS = 0.4
-"""A running daemon answers within it, so the user sees no page in between."""
+"""Delay before the waiting page is sent. A running daemon answers sooner, so the user never sees it."""
 _POLL_SECONDS = 10.0
 _BROWSER_TIMEOUT_SECONDS = 120.0
 """Time for a browser's cold start, or for the next request of a tab in the background."""
@@ -35,6 +35,8 @@ _HEADERS = {
 
 
 class View(NamedTuple):
+    """Texts of a page that the tab shows. The field names are the placeholders in tab.html."""
+
     heading: str
     text: str
     advice: str = ""
@@ -45,6 +47,8 @@ _USED_ADDRESS_VIEW = View("This address has been used.", "Click the pkn icon aga
 
 
 class Tab:
+    """Browser tab that shows the progress of the start, served by a small HTTP server on loopback."""
+
     def __init__(self, view: View) -> None:
         self._view = view
         self._last_sent_view: View | None = None
@@ -74,7 +78,10 @@ class Tab:
             self._changed.notify_all()
 
     def end_with(self, outcome: str | View) -> None:
-        """Send the tab to an address, or leave it with a view. Raises Failure if no browser came."""
+        """Redirect the tab to an address, or leave it on a last view.
+
+        Raise Failure if no browser has opened the tab.
+        """
         with self._changed:
             self._outcome = outcome
             self._changed.notify_all()

@@ -82,7 +82,7 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
         yield Finding(
             "mDNS", f"your daemon announces itself on this {'network' if reachable_hosts else 'machine only'}"
         )
-    # Somebody who came in shows that the firewall lets peers in.
+    # An inbound connection shows that the firewall lets peers in.
     has_inbound_peer = any(peer.found is Found.INBOUND for peer in listing.peers)
     port = int(listing.listen[0].rpartition(":")[2]) if listing.listen else 0
     firewalls = list(system.firewalls(root))

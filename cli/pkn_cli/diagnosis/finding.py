@@ -7,9 +7,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """`message` is one sentence without a full stop.
+    """Result of one check of `pkn doctor`.
 
-    `next_step` mends a fault, and `hint` is other advice.
+    `message` is one sentence without a full stop. `next_step` says how to mend a fault, and is empty if there
+    is none. `hint` is other advice.
     """
 
     check: str

@@ -28,7 +28,7 @@ _CLOCK_SLACK_SECONDS = 3600
 
 
 def explain_not_running(home: Path, failure: NotRunning) -> Finding:
-    """Say why no daemon answers."""
+    """Return a finding that explains why no daemon answers."""
     unit = system_unit_of(home)
     start_command = shell_command("sudo systemctl restart {}", unit.stem) if unit else typed("up")
     file = home / FAILURE_FILE_NAME
@@ -139,7 +139,7 @@ def _check_system_unit(home: Path, unit: Path) -> Finding:
 
 
 def check_editor() -> Finding:
-    """Check that this installation has the visual editor. The wheel's build says why if it has not."""
+    """Check that the visual editor is installed. If it is not, the wheel's build has left the reason."""
     daemon_spec = find_spec("pknd")
     build_folder = (
         Path(daemon_spec.origin or "" if daemon_spec else "").parent / "faces" / "web" / "static" / "built"

@@ -1,4 +1,4 @@
-"""The daemon's alerts, and notes that are told rarely."""
+"""Printing of the daemon's alerts, and of hints that appear only once or rarely."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import Status
 
 _OLD_RELEASE_PREFIXES = tuple(f"0.{minor}." for minor in range(1, 7))
-"""These daemons do not notice an upgrade. Reading the installed version would slow every status."""
+"""Releases whose daemons do not notice an upgrade.
+
+They are listed because reading the installed version would slow down every status.
+"""
 
 
 def print_alert(app: App, code: str, text: str, next_step: str, since: int | None) -> None:
@@ -31,7 +34,7 @@ def note_old_daemon(app: App, status: Status) -> None:
 
 
 def note_defaults(app: App, status: Status) -> None:
-    """Tell each default once. A script does not use up the telling on a terminal."""
+    """Point out each default setting once. A notice to a script does not count for the terminal."""
     for default in status.defaults:
         if claim_hint(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
             change_command = typed("config set {} {}", default.setting, default.other_value)
@@ -39,7 +42,9 @@ def note_defaults(app: App, status: Status) -> None:
 
 
 def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
-    """Tell whether a hint has not appeared in this home for so long, and count it as shown now.
+    """Tell whether a hint is due, and if so record it as shown now.
+
+    It is due if it has not appeared in this home for `interval_s` seconds.
 
     An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
     """

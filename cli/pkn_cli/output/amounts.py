@@ -1,4 +1,4 @@
-"""Sizes, times and counts in words."""
+"""Formatting of sizes, times and counts for people to read."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _TIME_UNITS = (("y", 31_556_952), ("d", 86_400), ("h", 3_600), ("min", 60))
 
 
 def format_duration(seconds: float) -> str:
-    """Write a length of time in one unit: 40 s, 5 min, 3 h, 12 d, 2 y."""
+    """Format a duration in a single unit: 40 s, 5 min, 3 h, 12 d, 2 y."""
     for unit, unit_seconds in _TIME_UNITS:
         if seconds >= unit_seconds:
             return f"{int(seconds // unit_seconds)} {unit}"
@@ -23,20 +23,20 @@ def format_duration(seconds: float) -> str:
 
 
 def format_age(time_ms: int, now_ms: int | None = None) -> str:
-    """Write how long ago a moment was; `in 3 h` for one in the future."""
+    """Format the time since a timestamp, as in `3 h`; `in 3 h` if it lies in the future."""
     now = time.time_ns() // 1_000_000 if now_ms is None else now_ms  # noqa: TID251
     seconds = (now - time_ms) / 1000
     return format_duration(seconds) if seconds >= 0 else f"in {format_duration(-seconds)}"
 
 
 def ago(time_ms: int) -> str:
-    """Write `3 d ago`, or `in 3 h`."""
+    """Format a timestamp relative to now: `3 d ago`, or `in 3 h`."""
     text = format_age(time_ms)
     return text if text.startswith("in ") else f"{text} ago"
 
 
 def format_time(time_ms: int) -> str:
-    """Write a moment in local time, to the minute. A time outside the calendar is written in milliseconds."""
+    """Format a timestamp in local time, to the minute; in milliseconds if it is out of range."""
     try:
         return time.strftime("%Y-%m-%d %H:%M", time.localtime(time_ms / 1000))
     except (OverflowError, OSError, ValueError):
@@ -44,7 +44,10 @@ def format_time(time_ms: int) -> str:
 
 
 def format_date(time_ms: int) -> str:
-    """Write a day for midnight in UTC, as dates without a time are stored; any other moment in local time."""
+    """Format a timestamp as a date if it is midnight in UTC, and otherwise as local date and time.
+
+    Dates without a time are stored as midnight in UTC.
+    """
     is_midnight = time_ms % 86_400_000 == 0
     try:
         return time.strftime("%Y-%m-%d", time.gmtime(time_ms / 1000)) if is_midnight else format_time(time_ms)
@@ -53,7 +56,7 @@ def format_date(time_ms: int) -> str:
 
 
 def format_fetch_progress(fetching: Fetching | None) -> str:
-    """Write `1,200 of 10,000 records`; nothing while no record is missing."""
+    """Format the progress of fetching as `1,200 of 10,000 records`; empty if no record is missing."""
     if fetching is None:
         return ""
     return f"{fetching.come:,} of {count(fetching.known, 'record')}"

@@ -1,4 +1,4 @@
-"""Lines on how safe the work of a circle is."""
+"""Lines about a circle's items that are on one machine only, lost, withheld or missing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Code in colours that can be read on dark and on light terminals."""
+"""Syntax highlighting, in colours that are readable on both dark and light terminals."""
 
 from __future__ import annotations
 

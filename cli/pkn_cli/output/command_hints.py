@@ -1,4 +1,4 @@
-"""Commands that messages advise. Each is noted when it is written, so that no wrapper breaks it."""
+"""Commands that messages suggest to the user. Each is remembered, so that line wrapping never breaks it."""
 
 from __future__ import annotations
 
@@ -11,24 +11,27 @@ import click
 from pkn_system.command_lines import Value, command_line
 
 _MAX_RECENT_COMMANDS = 200
-"""A command is printed soon after it is written, and `pkn watch` may run for weeks."""
+"""Number of commands to remember. Each is printed soon, and `pkn watch` may run for weeks."""
 _recent_commands: deque[str] = deque(maxlen=_MAX_RECENT_COMMANDS)
 # The daemon sets its commands in backticks. A quoted name may hold another one.
 _DAEMON_COMMAND_PATTERN = re.compile(r"""`(?:'[^'`]*pkn'|[^\s`]*pkn|uv) (?>'[^']*'|"[^"]*"|[^`])*+`""")
 
 
 def typed(pattern: str, *values: Value) -> str:
-    """Write a command of pkn for the home of the running command. `command_line` explains the pattern."""
+    """Format a pkn command as the user would type it, with --home if the running command has that.
+
+    `command_line` explains the pattern.
+    """
     return mark_unbreakable(f"{program_prefix()} {command_line(pattern, *values)}")
 
 
 def shell_command(pattern: str, *values: Value) -> str:
-    """Write a command of another program, or of pkn on another computer."""
+    """Format a command of another program, or of pkn on another computer, for a message."""
     return mark_unbreakable(command_line(pattern, *values))
 
 
 def program_prefix() -> str:
-    """Write how the user calls pkn for the home of the running command."""
+    """Return the start of a suggested command: `pkn`, with --home if the running command has that."""
     context = click.get_current_context(silent=True)
     home = context and context.find_root().params.get("home")
     return command_line("pkn --home {}", home) if home else "pkn"
@@ -46,6 +49,6 @@ def find_command_spans(text: str) -> Iterator[tuple[int, int]]:
 
 
 def mark_unbreakable(command: str) -> str:
-    """Note a command whose words are quoted already, and return it."""
+    """Remember a command so that line wrapping never breaks it, and return it. It must be quoted already."""
     _recent_commands.append(command)
     return command

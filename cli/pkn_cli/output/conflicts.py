@@ -1,4 +1,4 @@
-"""Lines about an item's conflicts, the versions beside its text, and changes that have not arrived."""
+"""Lines about an item's conflicts, its unmerged versions, and changes that have not arrived yet."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Notes on writing that no other person has yet."""
+"""Notices about the user's changes that have not reached another person yet."""
 
 from __future__ import annotations
 
@@ -20,20 +20,20 @@ def note_undelivered(app: App, groups: Sequence[Undelivered], advice: str = "") 
 
 
 def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
-    """Say where a new record is, unless a connected reader is about to fetch it."""
+    """Say how far a new record has been delivered, unless a connected reader is about to fetch it."""
     if undelivered is not None and (undelivered.files or not undelivered.online):
         reason = undelivered.reason or "no other person has it yet"
         app.note(f"{STAGE_WORDS.get(undelivered.stage, undelivered.stage)}; {reason}")
 
 
 def note_deletions(app: App) -> None:
-    """Say where the user's deletions are, unless a connected reader is about to fetch them."""
+    """Report the user's undelivered deletions, unless a connected reader is about to fetch them."""
     undelivered = [] if app.json else [group for group in _list_undelivered(app) if group.deletions]
     note_undelivered(app, undelivered, "readers keep their copies until they hear of it, so keep pkn running")
 
 
 def add_undelivered_changes(app: App, reply: Any) -> Any:
-    """For `--json`, add the deletions and removals that no other person has to a reply."""
+    """With `--json`, add to a reply the deletions and removals that no other person has yet."""
     undelivered = (
         [group for group in _list_undelivered(app) if group.deletions or group.member_changes]
         if app.json
@@ -43,10 +43,11 @@ def add_undelivered_changes(app: App, reply: Any) -> Any:
 
 
 def _list_undelivered(app: App) -> list[Undelivered]:
+    """Ask the daemon for the undelivered changes that no connected reader is about to fetch."""
     try:
         return [group for group in app.client.call(DELIVER).undelivered if not group.online]
     except Failure as failure:
-        # The act is done, so it must not look failed. An earlier daemon does not know the route.
+        # The command has succeeded, so it must not appear to fail. An older daemon lacks the route.
         if failure.code != ErrorCode.NO_SUCH_ROUTE:
             app.note(f"pkn: cannot tell whether this has left your computer: {failure.message}")
         return []

@@ -1,4 +1,4 @@
-"""One item as people read it: its text first, then what others said, then what is near it.
+"""Layout of one item for `pkn show`: its text, then comments, then ratings and related items.
 
 Threads of comments and answers have the nearest people first. Comments by strangers are folded away.
 """
@@ -47,7 +47,7 @@ from pkn_protocol.control.verdicts import Verdict
 _INDENT = 2
 _MAX_REPLY_DEPTH = 5
 _MAX_FIELD_ENTRIES = 5
-"""People or items that a field names, unless all are asked for."""
+"""Maximum number of people or items that a field lists without --all."""
 _MAX_NOTE_LINES = 20
 _FIELD_NAME_WIDTH = 11
 _MARKDOWN_TYPE = "text/markdown"
@@ -62,10 +62,11 @@ def detail_lines(
     all_links: bool = False,
     notes: Mapping[str, str] | None = None,
 ) -> Iterator[str]:
-    """Lay out an item, with its excerpt where the text is not here.
+    """Yield the lines that show an item, with its excerpt if the text is not on this machine.
 
-    `show_all` adds what is folded away, and all
-    fields of the item's record. `notes` has the texts of the answers' notes by id."""
+    `show_all` adds the folded parts, and all fields of the item's record. `notes` has the texts of the
+    answers' notes by id.
+    """
     title = title_of(item.title)
     yield from map(bold, _wrap_to_terminal(title))
     yield from _header_lines(item)
@@ -273,7 +274,7 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
 
 
 def _describe_location(item: ItemDetail) -> str:
-    """Say where the content is."""
+    """Say whether the content is on this machine, or how many peers have it."""
     if item.have_payload:
         return "on this machine"
     holders = count(len(item.sources), "peer") if item.sources else "no known peer"
@@ -281,7 +282,7 @@ def _describe_location(item: ItemDetail) -> str:
 
 
 def _format_ratings(item: ItemDetail, show_all: bool) -> str:
-    """Write the mean and each person's rating. A reply names the newest ratings alone."""
+    """Format the mean rating and each person's rating. The daemon's reply lists only the newest ones."""
     if item.ratings.mean is None:
         return ""
     ratings = [f"{name_of(rating, own=rating.own)} {rating.value}" for rating in item.ratings.by]
@@ -301,7 +302,7 @@ def _join_names(names: Sequence[str], show_all: bool, *, total: int = 0) -> str:
 
 
 def _list_field(name: str, rows: Sequence[str], show_all: bool, *, total: int = 0) -> Iterator[Field]:
-    """Yield a line for each item, cut to the terminal's width, and count the others."""
+    """Yield a field with one line for each row, cut to the terminal's width, and count the rows left out."""
     width = terminal_width()
     lines = [row if width is None else clip(row, width - _FIELD_NAME_WIDTH) for row in rows]
     if not show_all:
@@ -326,8 +327,9 @@ def _thread_lines(
     verdicts: Sequence[Verdict] = (),
     can_decide: bool = False,
 ) -> Iterator[str]:
-    """Lay out comments with author, age and reference, and replies below them; `noun` is the word for
-    them.
+    """Lay out comments with author, age and reference, and replies below them.
+
+    `noun` is the word for them: "comment" or "answer".
     """
     ordered = list(in_threads(without_decisions(comments), verdicts))
     if not (comments := [comment for _, comment in ordered]):

@@ -14,11 +14,11 @@ from pkn_protocol.control.comments import SuggestedChange
 
 _WORD = re.compile(r"\w+|\s+|[^\w\s]")
 _MAX_DIFF_WORDS = 4_000
-"""Most words of a change that is coloured by words. A longer one is coloured by lines."""
+"""Size limit of a change that is coloured word by word. A longer change is coloured by lines."""
 
 
 def suggestion_lines(change: SuggestedChange, *, with_diff: bool = True) -> Iterator[str]:
-    """Yield the state of a suggestion and its message; with `with_diff`, the change too."""
+    """Yield the state and message of a suggestion, and with `with_diff` also the change itself."""
     state = "waiting for a decision" if change.state == "open" else sanitized(change.state)
     yield dim(f"{'an edit' if change.is_edit else 'a suggested change'}, {state}")
     if change.message:
@@ -32,7 +32,7 @@ def suggestion_lines(change: SuggestedChange, *, with_diff: bool = True) -> Iter
 
 
 def diff_lines(diff: str) -> Iterator[str]:
-    """Yield the lines to print. Without colours that is the diff itself."""
+    """Yield the lines of a unified diff with changed words in colour; without colours, the plain diff."""
     lines = sanitized(diff, lines=True, prose=True).split("\n")[:-1]
     if not can_use_colour():
         yield from lines

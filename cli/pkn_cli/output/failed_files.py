@@ -1,4 +1,4 @@
-"""Files that an import could not take, grouped by their problem."""
+"""Table of the files that failed to import, grouped by their problem."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from pkn_protocol.control.work import FailedFile
 
 _MAX_UNGROUPED_FILES = 20
-"""Up to so many files each has a row of its own."""
+"""Maximum number of failed files for which each file gets a row of its own."""
 _MAX_FILES_PER_PROBLEM = 3
 _MAX_PROBLEMS = 10
 
 
 def failed_rows(failed: Sequence[FailedFile], format_path: Callable[[str], str]) -> list[list[str]]:
-    """Return rows of file and problem; of many files the first ones for each problem, then a count."""
+    """Return rows of file and problem. If there are many, list a few for each problem and count the rest."""
     if len(failed) <= _MAX_UNGROUPED_FILES:
         return [[format_path(file.path), file.error] for file in failed]
     paths_by_problem: dict[str, list[str]] = {}

@@ -100,7 +100,7 @@ def _list_facts(hit: Hit) -> list[str]:
 
 
 def _describe_variants(variants: Sequence[Variant]) -> str:
-    """Count the variants of each likeness, and say how to see them."""
+    """Count a hit's variants by kind, such as copies and cuttings, and say how to see them."""
     counts = Counter(sanitized(variant.likeness) for variant in variants)
     names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
     parts = [
@@ -111,9 +111,9 @@ def _describe_variants(variants: Sequence[Variant]) -> str:
 
 
 def highlight_passage(passage: str, marks: Sequence[Mark]) -> list[str]:
-    """Wrap the passage, with its marks in bold on a terminal and between ** elsewhere.
+    """Wrap a passage, with its marked words in bold on a terminal and between ** elsewhere.
 
-    Making it harmless changes characters one for one, so the marks stay where they were.
+    Sanitizing replaces characters one for one, so the offsets of the marks stay valid.
     """
     text = sanitized(passage, prose=True)
     bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else ("**", "**")

@@ -15,12 +15,12 @@ from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, Planne
 from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
 MAX_LISTED_FILES = 20
-"""Most files of one audience that are named one by one. More are shown by folder."""
+"""Maximum number of files that are listed singly for one audience. More are summarised by folder."""
 _MAX_LINES = 12
 _NAME_COLUMNS = 40
 _LARGE_FILE_BYTES = 10_000_000
 _PLAIN_NOTE_SUFFIXES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
-"""Saved pages and PGP files are worth a mention."""
+"""Suffixes of notes that need no remark. Saved web pages and PGP files do get one."""
 
 _AUDIENCE_HEADINGS = {
     "public": "To everybody (public)",
@@ -53,7 +53,7 @@ def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Itera
 
 
 def export_lines(summary: ImportSummary) -> Iterator[str]:
-    """Yield a line for each file of another program: which program, and how much is in it."""
+    """Yield a line for each export of another program: which program made it, and how much is in it."""
     for export in summary.exports:
         yield (
             f"{sanitized(PurePath(export.path).name)}: {sanitized(export.name)}, "
@@ -99,6 +99,7 @@ def _folder_summary_lines(files: Sequence[PlannedFile], formatter: _PathFormatte
 
 
 def _remark_lines(remarks: Mapping[str, str], formatter: _PathFormatter) -> Iterator[str]:
+    """Yield the first few paths, each with its remark, and count the rest."""
     for path, remark in list(remarks.items())[:MAX_LISTED_FILES]:
         yield from formatter.file_lines(path, remark)
     if len(remarks) > MAX_LISTED_FILES:
@@ -106,7 +107,7 @@ def _remark_lines(remarks: Mapping[str, str], formatter: _PathFormatter) -> Iter
 
 
 def left_out_lines(ignored: Sequence[IgnoredFile], formatter: _PathFormatter) -> Iterator[str]:
-    """Yield secrets first, each with its reason. Hidden files are only counted."""
+    """Yield the ignored files with their reasons, secrets first. Hidden files are only counted."""
     if not ignored:
         return
     yield f"Left out, {count(len(ignored), 'file or folder', 'files and folders')}:"
@@ -129,7 +130,7 @@ def _format_size_if_large(path: str) -> str | None:
 
 
 class _PathFormatter:
-    """Paths as the plan shows them: relative to the imported folder, and never wider than the terminal."""
+    """Formatter of the plan's paths: relative to the imported folder, and never wider than the terminal."""
 
     def __init__(self, roots: Sequence[str], columns: int, exports: Container[str] = ()) -> None:
         folders = [
@@ -170,7 +171,7 @@ class _PathFormatter:
 
 
 def _clip_start(text: str, width: int) -> str:
-    """Return the end of a path in at most `width` columns, because names differ there."""
+    """Cut the start off a path to fit `width` columns. The end stays, because names differ there."""
     if display_width(text) <= width:
         return text
     while display_width(text) > width - 1:

@@ -1,4 +1,4 @@
-"""The closing account of an import: what works, and what was left out."""
+"""The report at the end of an import: which links and pictures work, and what was left out."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ _MIN_WRAP_COLUMN = 50
 
 
 def formula_rule(state: StateInline, silent: bool) -> bool:
-    """Keep a formula in TeX as it is. A rule for markdown-it, whose other rules remove backslashes."""
+    """Parse a TeX formula and keep it unchanged. A rule for markdown-it, whose others remove backslashes."""
     match = _FORMULA.match(state.src, state.pos, state.posMax)
     if match is None:
         return False
@@ -66,7 +66,7 @@ def _append_nodes(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, style
             mark = "" if styled else _MARKDOWN_MARKERS.get(node.type, "")
             inner_style = f"{style} {_STYLES.get(node.type, '')}"
             text.append(mark)
-            # Entities are decoded by now: &#8238; was harmless in the source.
+            # Entities are decoded by now, so sanitize again: &#8238; passed the filter in the source.
             content = sanitized(node.content, lines=node.type == "formula", prose=True)
             text.append(_HTML_BREAK.sub("\n", content) if node.type == "text" else content, inner_style)
             _append_nodes(text, node.children, inner_style, styled)

@@ -13,7 +13,7 @@ from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import Invitation, InvitationState
 
 _RESERVED_LINES = 5
-"""The text of the invitation, the notes and the prompt."""
+"""Terminal lines to keep free beside the QR code, for the invitation's text, the notes and the prompt."""
 
 
 def _invite_command(invitation: Invitation) -> str:

@@ -1,4 +1,4 @@
-"""Items in lists and after publishing, and verdicts on them."""
+"""Tables of items, and the formatting of an item's author, age, reference, title and verdicts."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
+    """Return the author to show: the feed's name, or else the signer, after the speaker if there is one."""
     return sanitized(item.feed or "") or name_with_speaker(item.speaker, signer_of(item))
 
 
@@ -25,7 +26,7 @@ def signer_of(item: ItemSummary) -> str:
 
 
 def age_of(item: ItemSummary) -> str:
-    """Give the date that an item states, or else its age."""
+    """Return the date that an item states, or else its age."""
     return format_age(item.time) if item.dated is None else format_date(item.dated)
 
 
@@ -40,11 +41,12 @@ def ref_of(item: ItemSummary) -> str:
 
 
 def listed_id(item: ItemSummary) -> str:
-    """Return the whole id behind `ref_of`."""
+    """Return the full id under which an item is listed: its version's for a page, otherwise the item's."""
     return item.id if item.kind == Kind.PAGE else item.item
 
 
 def title_of(title: str) -> str:
+    """Return a title that is safe to print, or `(no title)` if it is empty."""
     return sanitized(title) or "(no title)"
 
 
@@ -74,6 +76,6 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
 
 
 def describe_verdict(verdict: Verdict) -> str:
-    """Name the mark, its author and its age."""
+    """Format a review mark with its author and its age."""
     mark = sanitized(verdict.mark.replace("-", " "))
     return f"{mark}: {name_of(verdict, own=verdict.own)}, {ago(verdict.time)}"

@@ -1,4 +1,4 @@
-"""Accepted invitations that have not led anywhere yet."""
+"""Notices about pending requests to join a team or a friend, and about searches that go to a team."""
 
 from __future__ import annotations
 

@@ -67,12 +67,12 @@ def render_markdown(
 
 
 def _parse(text: str) -> list[Token]:
-    """Parse a text. A block with a conflict stays as typed, or its marks would be headings and quotations."""
+    """Parse a text. A block with a merge conflict stays raw, or its markers would be headings and quotes."""
     lines = split_lines(text)
     conflicts = find_conflicts(lines) if BEGIN_MARKER in text else []
     if not conflicts:
         return _parser().parse(text)
-    # The blocks are found with the first wording in each place, and with a word for each other line.
+    # To find the blocks, parse the first wording of each conflict, with a dummy word for its other lines.
     stand_in_lines = list(lines)
     for conflict in conflicts:
         for index in set(range(conflict.begin, conflict.end)).difference(conflict.wordings[0]):
@@ -111,7 +111,7 @@ def _is_markup(token: Token) -> bool:
 
 
 class _Renderer:
-    """Blocks of one text, each as lines of styled text."""
+    """Renderer of a text's Markdown blocks as lines of styled text."""
 
     def __init__(self, columns: int) -> None:
         self._styled = can_use_colour()
@@ -128,7 +128,7 @@ class _Renderer:
             yield from map(self._to_ansi, self._render_block(node, self._width))
 
     def _to_ansi(self, line: Text) -> str:
-        """Write a line with its styles as escape sequences. None of them holds an address."""
+        """Return a line with its styles as escape sequences. None of them contains a URL."""
         line.rstrip()
         if not self._styled:
             return line.plain
@@ -251,9 +251,7 @@ def _inner_width(width: int, indent: int) -> int:
 
 
 def _prefix_lines(first_prefix: Text, other_prefix: Text, lines: Sequence[Text], width: int) -> list[Text]:
-    """Put `first_prefix` before the first line and `other_prefix` before the rest, unless `_inner_width`
-    found no room.
-    """
+    """Put `first_prefix` before the first line, and `other_prefix` before the rest if there is room."""
     if _inner_width(width, len(first_prefix)) == width:
         other_prefix = Text()
     return [
@@ -262,7 +260,7 @@ def _prefix_lines(first_prefix: Text, other_prefix: Text, lines: Sequence[Text],
 
 
 def _insert_link_refs(tokens: Sequence[Token], targets: Mapping[str, str]) -> None:
-    """Put the reference of its item in place of each path, and behind each wiki link."""
+    """Replace the path of each link with its item's reference, and append the reference to wiki links."""
     refs = {unquote(href).replace("\\|", "|"): item_ref(item) for href, item in targets.items()}
 
     def with_ref(link: re.Match[str]) -> str:

@@ -1,4 +1,4 @@
-"""Search by meaning on a terminal: its offer, its download and its state."""
+"""Messages about search by meaning: the offer to turn it on, the model's download, and its state."""
 
 from __future__ import annotations
 

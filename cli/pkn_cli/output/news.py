@@ -36,7 +36,7 @@ _PLURAL_REMARK_ACTIONS = {"rating": "{count:,} people rated", "share": "shared {
 
 
 def print_news(line: NewsLine, number: str = "") -> None:
-    """Print reference, author and act, title, kind and age; of a comment its beginning.
+    """Print a line of news: reference, author and action, title, kind and age, and a comment's start.
 
     `number` begins the line, and ends with spaces.
     """

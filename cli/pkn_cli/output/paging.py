@@ -15,7 +15,7 @@ _PROMPT_ROWS = 2
 
 
 def print_paged(lines: Iterable[str]) -> None:
-    """Print lines. Where the terminal is too small the pager opens, while later lines are still made."""
+    """Print lines, in the pager if they do not fit the terminal. It opens before all lines are generated."""
     width = terminal_width()
     if width is not None and (system.has_pager or os.environ.get("PAGER")):
         import shutil

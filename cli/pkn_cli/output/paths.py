@@ -1,4 +1,4 @@
-"""Paths as they are shown."""
+"""Shortening of file paths for display."""
 
 from __future__ import annotations
 

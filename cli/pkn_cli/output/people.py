@@ -1,4 +1,4 @@
-"""People on a terminal, alone and in a list."""
+"""Formatting of people for a terminal: their details, their relationship to the user, and advice on trust."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
-    """Print everything known about a person, the fingerprint to compare included; `show_key` adds the id."""
+    """Print everything known about a person, including the fingerprint; `show_key` adds the id."""
     print_fields(
         [
             ("you call them", sanitized(person.petname or "")),
@@ -33,14 +33,14 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
 
 
 def _self_given_name(person: Person) -> str:
-    """Return the name that a person gave themselves, where the petname is another."""
+    """Return the name that a person gave themselves, unless it is the same as their petname."""
     if person.trust is Trust.SELF or (person.petname and person.name in (None, "", person.petname)):
         return ""
     return sanitized(person.name or "") if person.petname else claimed_name(person.name or "")
 
 
 def trust_line(person: Person) -> str:
-    """Write trust, distance and vouchers."""
+    """Describe a person's trust, distance and vouchers in one line."""
     parts = [relationship_label(person)]
     if person.doubted:
         parts.append("summaries found false")
@@ -52,7 +52,10 @@ def trust_line(person: Person) -> str:
 
 
 def relationship_label(person: Person | Peer | Expert) -> str:
-    """Write `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero` or `stranger`."""
+    """Describe how a person is related to the user.
+
+    Examples: `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero`, `stranger`.
+    """
     if person.trust is Trust.TRUSTED:
         return "trusted"
     is_unrelated = person.trust is Trust.NONE and not (person.circles or person.distance)

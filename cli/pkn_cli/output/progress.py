@@ -55,11 +55,11 @@ class StatusLine:
         self.update(f"{head}  {label}")
 
     def show_amount(self, done: int, total: int, text: str) -> None:
-        """Show the progress of sized work; `text` puts it in words."""
+        """Show a progress bar followed by `text`, or only the text if `total` is 0."""
         self.update(f"{_progress_bar(done, total)} {text}" if total else text)
 
     def track_transfer(self, pieces: Iterable[bytes], total: int) -> Iterator[bytes]:
-        """Pass on the pieces of a content, and show how much of it is done."""
+        """Yield the pieces of a content unchanged, and show how many bytes have passed."""
         done = 0
         for piece in pieces:
             done += len(piece)

@@ -15,8 +15,7 @@ _HALF_BLOCKS = " ▄▀█"
 
 
 def qr_code(text: str, *, reserved_lines: int) -> list[str]:
-    """Draw the QR code of a text as lines; none if the terminal has no room for it and `reserved_lines` more
-    lines.
+    """Return the lines of a text's QR code; none if it and `reserved_lines` do not fit the terminal.
 
     The colours are fixed, so that a phone can read the code on a dark and on a light terminal. Without
     colours it is drawn for a dark one.

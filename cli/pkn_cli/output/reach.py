@@ -9,7 +9,7 @@ from pkn_protocol.control.reach import Reachability
 
 
 def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
-    """Describe the ways to this machine, and what it passes on for friends."""
+    """Return fields that say how this machine can be reached, and what it relays for friends."""
     if reach is None:
         return []
     relayed = (

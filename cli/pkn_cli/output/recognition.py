@@ -1,4 +1,4 @@
-"""Recognition of recordings and scans on a terminal."""
+"""Status lines about OCR and transcription of scans and recordings."""
 
 from __future__ import annotations
 

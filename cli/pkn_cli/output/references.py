@@ -1,4 +1,4 @@
-"""References short enough to type, and names marked as chosen or claimed."""
+"""Short references to items, people and devices, and display names that mark self-given names as claimed."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def person_argument(person: str, petname: str | None) -> str:
 
 
 def person_ref(person: str, petname: str | None) -> str:
-    """Return that word for a table, quoted where a shell needs it."""
+    """Return a person's petname or key prefix for a table, quoted where a shell needs it."""
     if not petname:
         return key_ref(person)
     name = sanitized(petname)
@@ -98,7 +98,7 @@ def name_of(authored: Authored, *, own: bool) -> str:
 
 
 def with_first_writer(first_writer: Contributor | None, editor: str) -> str:
-    """Put the first writer of an item, if it has another, before the name of its last editor."""
+    """Return the last editor's name, preceded by the first writer's if that is another person."""
     return (
         editor
         if first_writer is None
@@ -125,7 +125,10 @@ def distance_label(distance: int | None, *, blocked: bool = False, circles: tupl
 
 
 def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
-    """Write how near an item's author is, and its chosen readers. A colleague's item needs one phrase."""
+    """Return labels for how an item's author is related to the user, and for its audience.
+
+    For a colleague's item a single label, such as `in aero`, says both.
+    """
     if item.trust is Trust.NONE and item.distance == 1:
         if item.audience == "me":
             return ["to me"]
@@ -141,5 +144,5 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
 
 
 def audience_label(audience: str) -> str | None:
-    """Write `to garden` for an item of a circle or for one person; None for other items."""
+    """Return `to garden` for an audience that is a circle or one person; None for any other."""
     return None if audience in ("public", "trusted", "private") else f"to {sanitized(audience)}"

@@ -1,4 +1,4 @@
-"""The lines that tell a question's state, its way through a friend, and its next steps."""
+"""Lines about a question's state, its forwarding through a friend, and the user's next steps."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pkn_protocol.control.summaries import Contributor
 
 
 def name_with_speaker(speaker: str | None, author: str) -> str:
-    """Name the person whose words an author carries, and then that author."""
+    """Return `SPEAKER, through AUTHOR` if the author relays another person's words; else the author."""
     return f"{sanitized(speaker)}, through {author}" if speaker else author
 
 
@@ -34,6 +34,7 @@ def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
 
 
 def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
+    """Yield lines on the answer that a note came with, and on how to reply to it."""
     if origin is None or origin.question is None or origin.comment is None:
         return
     yield f"it came with an answer to {item_ref(origin.question)}"
@@ -67,6 +68,7 @@ def _recipient_argument(person: Contributor) -> str:
 
 
 def passing_lines(passing: Passing | None, reference: str, *, own: bool = False) -> Iterator[str]:
+    """Yield lines on passing a question on: who got it, who may know, and the commands to use."""
     if passing is None:
         return
     if passing.problem:
@@ -99,7 +101,7 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
 
 
 def conversation_lines(comment: Comment) -> Iterator[str]:
-    """Name the next steps below a comment that a friend passed on, or that brings a note."""
+    """Yield the next steps to show below a comment that a friend passed on, or that brings a note."""
     reference = item_ref(comment.id)
     introduce_command = typed("comment {} --introduce", reference)
     if comment.introduces:

@@ -1,4 +1,4 @@
-"""Filter that makes foreign text harmless before it reaches a terminal.
+"""Sanitizing of other people's text before it reaches a terminal.
 
 Titles, names, tags, texts and file names are other people's. Control characters could move the cursor or
 retitle the window, bidirectional controls could make `exe.txt` of `txt.exe` (CVE-2021-42574), tag characters
@@ -20,7 +20,7 @@ _ALLOWED_FORMAT_CHARS = frozenset(
     "\u0600\u0601\u0602\u0603\u0604\u0605\u06dd\u070f\u0890\u0891\u08e2\U000110bd\U000110cd"
 )
 _DIRECTION_MARKS = frozenset("\u200e\u200f\u061c")
-"""Mixed Hebrew or Arabic prose needs them. In a name or path they could reorder its parts."""
+"""Marks that mixed Hebrew or Arabic prose needs. In a name or path they could reorder its parts."""
 _EMOJI_RANGE = ("\U0001f000", "\U0001faff")
 """The first and last character of the blocks that get new emoji, which Python's tables may not know yet."""
 _FLAG_EMOJI = [

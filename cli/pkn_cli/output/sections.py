@@ -9,7 +9,7 @@ from pkn_protocol.control.circles import Circle
 
 
 def listed_name(circle: Circle) -> str:
-    """Name a circle in the list, where sections stand under their team."""
+    """Return a circle's name for the list of teams. A section's name is followed by its team's."""
     return sanitized(circle.name if circle.team is None else f"{circle.name} (in {circle.team})")
 
 

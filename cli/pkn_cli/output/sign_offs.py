@@ -1,4 +1,4 @@
-"""Sign-offs in a terminal: the lines above a text, the inbox's requests, and the record."""
+"""Sign-offs on a terminal: their state above a text, the requests to read, and the table of signers."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def _describe_request(request: ReadRequest, subject: str) -> str:
 
 
 def sign_off_lines(item: ItemDetail) -> Iterator[str]:
-    """Tell a reader of the approval, their own signature and the open requests."""
+    """Yield lines on an item's approval, the user's own signature, and the open requests to read it."""
     if (sign_offs := item.sign_offs) is None:
         return
     ref = item_ref(item.item)
@@ -95,10 +95,12 @@ def print_read_requests(app: App, requests: Sequence[ReadRequest]) -> None:
 
 
 def sharing_advice(item: str) -> str:
+    """Return the advice on how to send a request, with its text, to members who cannot open it."""
     return f"to send it with the present text: {typed('signoff remind {} --share', item_ref(item))}"
 
 
 def describe_shut_out(item: str, people: Sequence[Contributor], title: str = "it") -> str:
+    """Say which members cannot open a request because they joined without the team's history."""
     problem = f"{_join_names(people)} joined without the past, and cannot open the request to read {title}"
     return f"{problem}; {sharing_advice(item)}"
 

@@ -13,14 +13,14 @@ from pkn_cli.output.wrapping import wrap
 
 _COLUMN_GAP = 2
 _MAX_PADDED_WIDTH = 60
-# Columns that the flexible one keeps while others can shrink, and that each keeps in the end.
+# The width that the flexible column keeps while others can shrink, and the minimum for any column.
 _READABLE_WIDTH, _MIN_WIDTH = 24, 12
 _MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
 
 
 def team_column_header() -> str:
-    """Scripts that read a table get the released word."""
+    """Return the header of the team column: "team", or the released word "circle" for scripts."""
     return "circle" if terminal_width() is None else "team"
 
 
@@ -33,13 +33,15 @@ def print_table(
     droppable: Sequence[int] = (),
     numbered: bool = False,
 ) -> None:
-    """Print rows under headers, foreign text made harmless.
+    """Print rows under headers, with all cells sanitized.
 
-    The first column holds references that can be typed. On a terminal each row fits in a line: the columns
-    `flexible` and `shrinkable` are cut, and where that is not enough those of `droppable` are left out, the
-    first one
-    first. A flexible last column is prose, and is wrapped instead. Elsewhere nothing is cut, and a row that
-    is longer than others stands out. `numbered` is for terminals, and for tables without prose.
+    The first column holds references that can be typed. `flexible`, `shrinkable` and `droppable` are indexes
+    of columns. On a terminal each row fits in a line: the `flexible` and `shrinkable` columns are cut. If
+    that is not enough, the `droppable` ones are left out, in the given order. A flexible last column is
+    prose, and is wrapped instead.
+
+    Without a terminal nothing is cut, and an unusually long row sticks out. `numbered` is for terminals, and
+    for tables without prose.
     """
     cells = [[sanitized("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
     total_width = terminal_width()
@@ -75,7 +77,7 @@ def _fit_columns(
     left_to_drop = list(droppable)
     while True:
         widths = dict(remaining_widths)
-        # As long as there is a column to spare, the flexible one stays readable.
+        # While a column can still be dropped, the flexible one stays readable.
         last_resort = () if left_to_drop else ((flexible, _MIN_WIDTH),)
         for index, min_width in (
             (flexible, _READABLE_WIDTH),
@@ -93,9 +95,7 @@ def _fit_columns(
 
 
 def line_number(number: int, total: int) -> str:
-    """Return the margin of a line in a list of `total` lines: its number, or spaces for a line without
-    one.
-    """
+    """Return the padded number of a line in a list of `total` lines, or spaces if it gets no number."""
     label = str(number) if 0 < number <= MAX_LINES else ""
     return f"{label:>{len(str(min(total, MAX_LINES)))}}  "
 
@@ -134,7 +134,7 @@ def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> Non
 
 
 def print_fields(fields: Sequence[tuple[str, str]]) -> None:
-    """Print names and values in two columns, empty values left out; values were made harmless before.
+    """Print names and values in two columns, without empty values. Values must be sanitized already.
 
     On a terminal a long value is wrapped.
     """

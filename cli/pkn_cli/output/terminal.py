@@ -43,7 +43,7 @@ def terminal_width(stream: TextIO | None = None) -> int | None:
 
 
 def prose_width() -> int:
-    """Return the width for prose."""
+    """Return the width to wrap prose at: the terminal's, up to a limit, or a default without one."""
     return min(terminal_width() or _DEFAULT_PROSE_COLUMNS, _MAX_PROSE_COLUMNS)
 
 
@@ -61,7 +61,7 @@ def accent(text: str) -> str:
 
 
 def is_all_narrow(text: str) -> bool:
-    """Tell whether each character takes one column, as in Latin scripts: then no table is loaded."""
+    """Tell whether each character takes one column, as in Latin scripts, so wcwidth need not be loaded."""
     return text.isascii() or max(set(text) - _NARROW_SIGNS, default="") < _FIRST_COMBINING
 
 

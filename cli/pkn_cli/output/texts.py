@@ -10,7 +10,7 @@ from pkn_cli.output.terminal import terminal_width
 from pkn_cli.output.wrapping import wrap
 
 _MAX_RENDERED_CHARS = 100_000
-"""Characters. The parser would take a second for a longer text."""
+"""Length of the longest text that is rendered as Markdown. A longer one would take a second to parse."""
 _FRONT_MATTER_FENCES = ("---", "+++")
 _FRONT_MATTER_FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
 
@@ -43,7 +43,7 @@ def _plain_lines(text: str, width: int) -> Iterator[str]:
 
 
 def _strip_front_matter(text: str) -> str:
-    """Remove the front matter, whose fields the item has."""
+    """Remove the front matter, since the item already has its fields."""
     fence, _, rest = text.lstrip("\ufeff \t\n").partition("\n")
     lines = rest.split("\n")
     end = next((index for index, line in enumerate(lines) if line.rstrip() in (fence.rstrip(), "...")), 0)

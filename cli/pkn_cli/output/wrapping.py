@@ -13,7 +13,7 @@ from pkn_cli.output.command_hints import find_command_spans
 from pkn_cli.output.terminal import display_width, is_all_narrow, terminal_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
-"""Marks without a width. Foreign text cannot hold them: it was made harmless before."""
+"""Zero-width marks around bold words. Other people's text cannot contain them, since it is sanitized."""
 _STRIP_MARKS_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
 _SPACES_OR_WORD = re.compile(r" +|[^ ]+")
 
@@ -31,10 +31,10 @@ def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
 
 
 def find_line_starts(text: str, max_width: int, *, hanging_indent: int = 0) -> list[int]:
-    """Find where the lines of `text` begin once it is wrapped.
+    """Return the offsets at which the lines of `text` begin once it is wrapped.
 
-    Lines after the first have `hanging_indent` columns
-    less."""
+    Lines after the first are `hanging_indent` columns shorter.
+    """
     starts, position, used_width, has_word = [0], 0, 0, False
     for piece in _split_at_breaks(text):
         width = visible_width(piece)
@@ -55,7 +55,7 @@ def wrap_for_stream(stream: TextIO, text: str) -> str:
 
 
 def visible_width(text: str) -> int:
-    """Count the columns of `text` without its marks."""
+    """Count the columns of `text`, ignoring its bold marks."""
     return display_width(text.translate(_STRIP_MARKS_TABLE))
 
 

@@ -13,6 +13,8 @@ from pkn_system import system
 
 
 class Launchd:
+    """Service manager for macOS, which installs the daemon as a launch agent."""
+
     def __init__(self, name: str) -> None:
         self._label = f"org.pkn.{name}"
         self._domain = f"gui/{system.user_id()}"
@@ -37,7 +39,7 @@ class Launchd:
 
 
 def build_agent_plist(label: str, command: Sequence[str], errors: Path) -> bytes:
-    """Write the property list for a command."""
+    """Return the property list of a launch agent that runs `command`, with stderr going to `errors`."""
     return plistlib.dumps(
         {
             "Label": label,
@@ -45,7 +47,7 @@ def build_agent_plist(label: str, command: Sequence[str], errors: Path) -> bytes
             "RunAtLoad": True,
             # launchd has no limit of starts. A daemon that gave up by itself would give up for ever.
             "KeepAlive": {"Crashed": True},
-            # The page waits for it. Other types get less of processor and disk.
+            # The web interface waits for the daemon. Other process types get less CPU and disk time.
             "ProcessType": "Interactive",
             # A sync client may download a mailbox's file only when it is read.
             "MaterializeDatalessFiles": True,

@@ -55,7 +55,7 @@ def errors_file(home: Path) -> Path:
 
 
 def system_unit_of(home: Path) -> Path | None:
-    """Find the enabled unit of the system that serves a home."""
+    """Return the file of the enabled system-wide systemd unit that serves a home, or None."""
     for file in _ENABLED_UNITS_FOLDER.glob("pkn*.service"):
         from pkn_cli.service.systemd import quote_word
 

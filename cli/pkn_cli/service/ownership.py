@@ -1,4 +1,4 @@
-"""Whether systemd owns the daemon, so that it starts it again after a crash."""
+"""Checks of whether systemd supervises the daemon and so restarts it, and commands that make it do so."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pkn_cli.service.calls import run_manager
 
 @dataclass(frozen=True, slots=True)
 class UnitState:
-    """`pid` is that of the unit's main process, or 0."""
+    """State of a systemd unit. `pid` is the id of its main process, or 0."""
 
     has_failed: bool
     pid: int
@@ -34,16 +34,17 @@ def unit_state(unit: Path, *, is_user_unit: bool = False) -> UnitState | None:
 
 
 def can_take_over(unit: Path) -> bool:
-    """Tell whether a server's unit stops another daemon by itself. Those of releases up to 0.7 do not."""
+    """Tell whether a server's unit stops a running daemon by itself. Units from pkn up to 0.7 do not."""
     return "\nExecStartPre=" in unit.read_text("utf-8", "replace")
 
 
 def take_over_command(unit: Path) -> str:
-    """Write the command by which a server's unit replaces a daemon that was started by hand."""
+    """Return the command by which a server's unit replaces a daemon that was started by hand."""
     restart = shell_command("sudo systemctl restart {}", unit.stem)
     return restart if can_take_over(unit) else mark_unbreakable(f"{typed('down')}; {restart}")
 
 
 def renew_unit_command(unit: Path) -> str:
+    """Return the command that rewrites a server's unit file for this release."""
     save_command = shell_command("sudo tee {}", str(unit))
     return mark_unbreakable(f"{typed('service unit')} | {save_command}; sudo systemctl daemon-reload")

@@ -61,6 +61,8 @@ WantedBy=multi-user.target
 
 
 class Systemd:
+    """Service manager for Linux, which installs the daemon as a user unit of systemd."""
+
     def __init__(self, name: str) -> None:
         self._unit = f"{name}.service"
 
@@ -96,14 +98,14 @@ class Systemd:
 
 
 def build_user_unit(command: Sequence[str], errors: Path) -> str:
-    """Write the unit file for a command."""
+    """Return the text of the user unit that runs `command`, with stderr going to `errors`."""
     return _USER_UNIT_TEMPLATE.format(
         command=_format_exec_line(command), errors=_escape_specifiers(str(errors)), in_use=_HOME_IN_USE_STATUS
     )
 
 
 def build_system_unit(command: Sequence[str], home: Path, user: str) -> str:
-    """Write the unit for a server. It never gives up, since nobody is there to start it again.
+    """Return the text of a server's unit. It has no restart limit, since no user is there to restart it.
 
     It first stops a daemon that an installation, an update or `pkn up` has started.
     """
