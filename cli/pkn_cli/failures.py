@@ -59,8 +59,6 @@ class NotRunning(errors.NotRunning, Failure):
 class Starting(errors.Starting, NotRunning):
     """Failure because the daemon is still starting."""
 
-    pass
-
 
 class ReportedFailure(Failure):
     """Failure that the printed result already shows, such as damaged records in `verify`.

@@ -4,7 +4,7 @@ Each file must keep the shape of its syntax tree and all its constants. Each men
 same variable, and each import the same definition. Docstrings and comments may change.
 
 An attribute or keyword has no meaning without types, so their renames are only counted. mypy checks those.
-A test may spell a name in a string, to replace the thing by another. Such strings are listed.
+Tests, `TypeVar` and `attrgetter` spell names in strings. Each word that changed there is listed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from tools.names.sources import Source
 
 # The fields of syntax nodes that hold an identifier.
 NAME_FIELDS = {"id", "arg", "name", "attr", "rest", "names", "kwd_attrs"}
-DOTTED_NAME = re.compile(r"[A-Za-z_][\w.]*")
+IDENTIFIER = re.compile(r"[A-Za-z_]\w*")
 
 
 @dataclass
@@ -126,11 +126,15 @@ class _Differences:
 
     result: Comparison
     in_test: bool
+    _spelled_names: set[ast.AST] = field(default_factory=set)
 
     def between(self, old: ast.AST, new: ast.AST) -> Iterator[str]:
         if type(old) is not type(new):
             yield f"line {_line(new)}: {type(old).__name__} has become {type(new).__name__}"
             return
+        match new:
+            case ast.Call(func=ast.Name(id="TypeVar" | "attrgetter"), args=arguments):
+                self._spelled_names.update(arguments)
         for field_name, old_value in ast.iter_fields(old):
             old_parts = _as_list(old_value)
             new_parts = _as_list(getattr(new, field_name))
@@ -148,10 +152,12 @@ class _Differences:
         if not isinstance(was, str) or not isinstance(now, str):
             return False
         if isinstance(node, ast.Constant):
-            is_name = self.in_test and bool(DOTTED_NAME.fullmatch(was) and DOTTED_NAME.fullmatch(now))
-            if is_name:
-                self.result.strings.add(f"{was} -> {now}")
-            return is_name
+            may_spell_names = self.in_test or node in self._spelled_names
+            if not may_spell_names or IDENTIFIER.split(was) != IDENTIFIER.split(now):
+                return False
+            pairs = zip(IDENTIFIER.findall(was), IDENTIFIER.findall(now), strict=True)
+            self.result.strings.update(f"{old} -> {new}" for old, new in pairs if old != new)
+            return True
         if isinstance(node, ast.Attribute | ast.keyword | ast.MatchClass):
             self.result.attributes += 1
         return field_name in NAME_FIELDS
@@ -196,7 +202,7 @@ def main(revisions: list[str]) -> int:
         else:
             print(f"{line}: {result.variables} variables, {result.attributes} attributes and keywords")
             for change in sorted(result.strings):
-                print(f"  string in a test: {change}")
+                print(f"  in a string: {change}")
     return status
 
 

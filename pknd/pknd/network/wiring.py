@@ -216,10 +216,10 @@ class NetworkWing:
         social.circles = CircleService(
             env,
             people,
-            compare=self._exchange_changes,
-            tell_admins=self.seats.notify_admins,
+            sync_members=self._exchange_changes,
+            notify_admins=self.seats.notify_admins,
             ask_for_copies=self.receipts.retry_now,
-            take_unread=self.mailboxes.ingest_unread,
+            ingest_unread=self.mailboxes.ingest_unread,
             clock_warnings=self.clocks.refusal_warnings,
         )
         self.devices = Devices(env, channel.is_connected)

@@ -109,8 +109,6 @@ class Ping:
 class Pong:
     """The reply to `Ping`."""
 
-    pass
-
 
 @value_class
 class WantEntry:

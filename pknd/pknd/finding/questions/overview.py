@@ -190,8 +190,9 @@ class QuestionList:
         def work(db: sqlite3.Connection) -> Question:
             version = find_item(db, cid_text(item))
             [last_activity] = db.execute(
-                f"SELECT {_LAST_ACTIVITY_SQL} FROM record WHERE rowid = ?", (version.rowid,)
-            ).fetchone()  # noqa: S608
+                f"SELECT {_LAST_ACTIVITY_SQL} FROM record WHERE rowid = ?",  # noqa: S608
+                (version.rowid,),
+            ).fetchone()
             return self._build_row(
                 db,
                 _ListedQuestion(version, read_side(db, item), last_activity or version.record.time),
@@ -211,8 +212,8 @@ class QuestionList:
             ItemFilter(kind="question", audience=audience, now=now, one_per_item=True)
         )
         rows = db.execute(
-            f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "
-            f"WHERE {clause}"  # noqa: S608
+            f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "  # noqa: S608
+            f"WHERE {clause}"
             f" AND ({BY_KNOWN} OR {BY_COLLEAGUE}) ORDER BY active DESC, record.id",
             values,
         ).fetchall()

@@ -64,7 +64,7 @@ class WhisperModel:
         config = json.loads((folder / CONFIG_FILE).read_bytes())
         tokens = load_vocabulary(folder / TOKENIZER_FILE)
         self._first_timestamp_id = 1 + next(
-            number for number, token in tokens.items() if token == "<|notimestamps|>"
+            number for number, spelling in tokens.items() if spelling == "<|notimestamps|>"
         )
         # This takes two seconds, and leaves no second copy of the model to keep up to date.
         with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:

@@ -77,7 +77,7 @@ from pknd.storage.store.records.states import current_version, state_of
 _TOO_MANY_ERASED_WARNING = (
     "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 )
-_CHANGE_SECRET_WARNING = (
+_COPIES_STAY_WARNING = (
     "copies that members saved, and their backups, stay; if this was a password or a key, change it"
 )
 
@@ -490,4 +490,4 @@ def _build_warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Er
     is_erasure = any(
         erasure.outcome in (DeletionOutcome.ERASED, DeletionOutcome.CLEANED) for erasure in plans
     )
-    return [*warnings, _CHANGE_SECRET_WARNING] if is_erasure else warnings
+    return [*warnings, _COPIES_STAY_WARNING] if is_erasure else warnings

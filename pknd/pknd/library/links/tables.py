@@ -294,8 +294,8 @@ def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]
     """Read the body of each item's current version. Leave out the items that are not stored."""
     id_rows = [(cid,) for cid in ids]
     blocks = dict(
-        select_from_values(db, f"SELECT column1, block FROM {STATE_OF_FOUND_ITEMS} AND live", id_rows)
-    )  # noqa: S608
+        select_from_values(db, f"SELECT column1, block FROM {STATE_OF_FOUND_ITEMS} AND live", id_rows)  # noqa: S608
+    )
     bodies = ((cid, decode_stored(blocks[cid]).body) for (cid,) in id_rows if cid in blocks)
     return {cid: body for cid, body in bodies if isinstance(body, Item)}
 

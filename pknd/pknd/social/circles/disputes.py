@@ -62,9 +62,10 @@ def withdrawal_prompt(view: PeopleView, team: Team) -> str:
     people = _format_people(
         view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me))
     )
+    has_sections = any(section.followed_team_id == team.id for section in view.teams.values())
     return (
         f"the members of {team.name} refused your removal of {people}; this computer would forget it,"
-        f"{' also in the sections,' if any(section.followed_team_id == team.id for section in view.teams.values()) else ''}"
+        f"{' also in the sections,' if has_sections else ''}"
         f" and if you are still a member, {people} would read what you wrote there since"
     )
 

@@ -174,10 +174,8 @@ class TeamLayout:
     def _format_outline_line(self, indent: str, label: str, item: Cid | None) -> str:
         if item is None or item not in self.items:
             return f"{indent}- {escape_markdown(label)}\n"
-        return (
-            f"{indent}- "
-            f"[{escape_markdown(label)}]({relative_url(self.items[item].path, self.prefix + _TOC_FILE_NAME)})\n"
-        )
+        url = relative_url(self.items[item].path, self.prefix + _TOC_FILE_NAME)
+        return f"{indent}- [{escape_markdown(label)}]({url})\n"
 
 
 def shareable_name(view: PeopleView, person: AuthorId) -> str:

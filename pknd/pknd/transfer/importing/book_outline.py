@@ -150,9 +150,8 @@ def choose_section_folders(
         ]
         if chapter.label and (2 if location else 0) < len(section_pages) < page_count:
             existing_folders = [page.folder for item, page in section_pages if item not in new_items]
-            path = typed_path(
-                f"{open_sections[-1][1] if open_sections else root_folder}/{UNFIT.sub('-', chapter.label.replace('/', '-'))}"
-            )
+            parent_folder = open_sections[-1][1] if open_sections else root_folder
+            path = typed_path(f"{parent_folder}/{UNFIT.sub('-', chapter.label.replace('/', '-'))}")
             if existing_folders:
                 open_sections.append((end, min(existing_folders, key=len)))
             elif path_problem(path) is None:

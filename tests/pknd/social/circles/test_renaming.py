@@ -31,10 +31,10 @@ async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path,
         commands = CircleService(
             anna.env,
             anna.daemon.social.people,
-            compare=remove_chiara,
-            tell_admins=network.seats.notify_admins,
+            sync_members=remove_chiara,
+            notify_admins=network.seats.notify_admins,
             ask_for_copies=network.receipts.retry_now,
-            take_unread=network.mailboxes.ingest_unread,
+            ingest_unread=network.mailboxes.ingest_unread,
         )
         with pytest.raises(DomainError, match="is not in aero"):
             await commands.add("aero", CircleRequest(("Chiara",), name="Clara"))

@@ -53,9 +53,9 @@ def marked(passage: str, marks: Sequence[Mark]) -> Markup:
     parts, position = [], 0
     for mark in marks:
         if mark.start >= position:
-            parts.append(
-                f"{escape(passage[position : mark.start])}<mark>{escape(passage[mark.start : mark.end])}</mark>"
-            )
+            before = escape(passage[position : mark.start])
+            marked = escape(passage[mark.start : mark.end])
+            parts.append(f"{before}<mark>{marked}</mark>")
             position = mark.end
     return Markup("".join(parts) + escape(passage[position:]))  # noqa: S704 - each part is escaped
 

@@ -28,14 +28,20 @@ _DRAFT_ID = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
 _CAUSE_MESSAGES = {
     DraftCause.LATE: "Words of this page were erased before your edit arrived, so it was not published.",
-    DraftCause.DROPPED: "Old versions were deleted while you wrote. Your changes are now on the current text.",
-    DraftCause.ERASED: "Words of this page were erased while you wrote. Your changes are on the remaining text.",
+    DraftCause.DROPPED: (
+        "Old versions were deleted while you wrote. Your changes are now on the current text."
+    ),
+    DraftCause.ERASED: (
+        "Words of this page were erased while you wrote. Your changes are on the remaining text."
+    ),
     DraftCause.MOVED: "This page was moved while you wrote, and has other readers now.",
     DraftCause.ORIGIN: "The page that you copied was moved or erased, or had words erased, while you wrote.",
     DraftCause.CLEANED: "You have erased words in this draft.",
     DraftCause.FILES: "You had added these files to a page that was then moved or erased.",
-    DraftCause.MIXED: "The page of this draft was moved or erased, and pkn cannot tell your words from the page's."
-    " Delete all but your own, or discard the draft.",
+    DraftCause.MIXED: (
+        "The page of this draft was moved or erased, and pkn cannot tell your words from the page's."
+        " Delete all but your own, or discard the draft."
+    ),
 }
 
 

@@ -330,7 +330,8 @@ class _NotebookReader:
     def _attachment_link(self, digest: str, note_path: str) -> str:
         name, mime = self._media[digest]
         label = re.sub(r"[\[\]]", "", name)
-        return f"{'!' if mime.startswith('image/') else ''}[{label}]({relative_href(self._attachment_paths[digest], note_path)})"
+        href = relative_href(self._attachment_paths[digest], note_path)
+        return f"{'!' if mime.startswith('image/') else ''}[{label}]({href})"
 
     def assign_keys(self) -> None:
         """Give each note an id by which a later import recognises the same note."""

@@ -21,7 +21,7 @@ MAX_SCANNED_BYTES = 256 * 1024
 PRIVATE_KEY = "a private key"
 PASSWORDS = "passwords"
 CREDENTIALS = "passwords or tokens"
-PASSWORD_STORE = "a password store"
+CREDENTIAL_STORE = "a password store"
 WALLET = "a wallet"
 BROWSER_DATA = "browser data"
 RECOVERY_WORDS = "recovery words"
@@ -40,7 +40,7 @@ _BINARY_SIGNATURES = (
         PRIVATE_KEY,
     ),
     (re.compile(rb"\xfe\xed\xfe\xed\x00\x00\x00"), PRIVATE_KEY),
-    (re.compile(rb"\x03\xd9\xa2\x9a"), PASSWORD_STORE),
+    (re.compile(rb"\x03\xd9\xa2\x9a"), CREDENTIAL_STORE),
 )
 _BINARY_FIRST_BYTES = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 

@@ -9,10 +9,10 @@ from collections.abc import Set as AbstractSet
 from pkn_system import system
 from pknd.formats.capture.secrets.contents import (
     BROWSER_DATA,
+    CREDENTIAL_STORE,
     CREDENTIALS,
     HEAD_BYTES,
     MAX_SCANNED_BYTES,
-    PASSWORD_STORE,
     PRIVATE_KEY,
     WALLET,
     find_secret_in_content,
@@ -37,8 +37,10 @@ _SECRET_FILE_NAMES = {
 }
 _SECRET_SUFFIXES = {
     **dict.fromkeys(("ppk", "p12", "pfx", "jks", "keystore", "keytab"), PRIVATE_KEY),
-    **dict.fromkeys(("kdb", "kdbx", "keyx", "psafe3", "1pif", "1pux", "enpassdb", "walletx"), PASSWORD_STORE),
-    **dict.fromkeys(("keychain", "keychain-db"), PASSWORD_STORE),
+    **dict.fromkeys(
+        ("kdb", "kdbx", "keyx", "psafe3", "1pif", "1pux", "enpassdb", "walletx"), CREDENTIAL_STORE
+    ),
+    **dict.fromkeys(("keychain", "keychain-db"), CREDENTIAL_STORE),
     "env": CREDENTIALS,
     "wallet": WALLET,
 }
@@ -48,7 +50,7 @@ _ETHEREUM_KEYSTORE_NAME = re.compile(r"utc--.+--[0-9a-f]{40}(?:\.json)?")
 _SECRET_FOLDERS = {
     **dict.fromkeys((".ssh", ".gnupg", "private-keys-v1.d"), "private keys"),
     **dict.fromkeys((".aws", ".azure", ".kube", ".docker"), CREDENTIALS),
-    **dict.fromkeys((".password-store", ".keepass"), PASSWORD_STORE),
+    **dict.fromkeys((".password-store", ".keepass"), CREDENTIAL_STORE),
     **dict.fromkeys((".mozilla", ".thunderbird"), BROWSER_DATA),
     **dict.fromkeys((".bitcoin", ".ethereum", ".electrum", ".monero"), WALLET),
 }
@@ -58,14 +60,14 @@ _ONEPASSWORD_SUFFIXES = (".agilekeychain", ".opvault")
 def find_secret_by_folder_name(name: str) -> str | None:
     """Recognise a folder of secrets by its name, such as `.ssh`. Return the kind of secret."""
     return _SECRET_FOLDERS.get(name) or (
-        PASSWORD_STORE if name.lower().endswith(_ONEPASSWORD_SUFFIXES) else None
+        CREDENTIAL_STORE if name.lower().endswith(_ONEPASSWORD_SUFFIXES) else None
     )
 
 
 def find_secret_by_entries(names: AbstractSet[str]) -> str | None:
     """Recognise a folder of secrets by the file names in it. Return the kind of secret."""
     if ".gpg-id" in names:
-        return PASSWORD_STORE
+        return CREDENTIAL_STORE
     if "key4.db" in names or "cookies.sqlite" in names or {"Login Data", "Preferences"} <= names:
         return "a browser's profile"
     if {"Local State", "Default"} <= names:

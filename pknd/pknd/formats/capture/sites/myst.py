@@ -65,9 +65,10 @@ _CONTAINER_DIRECTIVES = (
 )
 _DROPPED_DIRECTIVES = ("contents", "tableofcontents", "index", "meta")
 """Directives that are dropped, since pkn shows an outline and the page tree beside each page."""
+_BLOCK_DIRECTIVES = (*_CALLOUT_DIRECTIVES, *_CODE_DIRECTIVES, *_TITLED_DIRECTIVES, *_CONTAINER_DIRECTIVES)
 _MYST_SYNTAX = re.compile(
     r"^\([\w:. -]+\)=$|\{(?:doc|ref|numref|term|download|abbr|kbd|guilabel|math|sub|sup)\}`"
-    rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join((*_CALLOUT_DIRECTIVES, *_CODE_DIRECTIVES, *_TITLED_DIRECTIVES, *_CONTAINER_DIRECTIVES))}"
+    rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join(_BLOCK_DIRECTIVES)}"
     r"|admonition|dropdown|toctree|figure|image|list-table|include|math)\}",
     re.MULTILINE,
 )

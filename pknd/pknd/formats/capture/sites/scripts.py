@@ -27,7 +27,7 @@ class _ScriptParser:
     """Lenient parser of the strings, lists and objects that a JavaScript file assigns or exports."""
 
     def __init__(self, source: str) -> None:
-        self._tokens = [token for token in _TOKEN.findall(source) if token]
+        self._tokens = [lexeme for lexeme in _TOKEN.findall(source) if lexeme]
         self._position = 0
         self._variables: dict[str, Value] = {}
         # Spreading a list into the next one twice, again and again, would fill the memory.
@@ -37,27 +37,27 @@ class _ScriptParser:
         if self._peek() in ("{", "["):
             return self._parse_value(0)
         name, last_object = "", None
-        while token := self._next_token():
-            if token in ("const", "let", "var"):
+        while lexeme := self._next_token():
+            if lexeme in ("const", "let", "var"):
                 name = self._next_token()
-            elif token == "exports":
-                name = token
-            elif token in ("=", "default"):
-                value = self._variables[name if token == "=" else "exports"] = self._parse_value(0)
+            elif lexeme == "exports":
+                name = lexeme
+            elif lexeme in ("=", "default"):
+                value = self._variables[name if lexeme == "=" else "exports"] = self._parse_value(0)
                 last_object = value if isinstance(value, dict) else last_object
         return self._variables.get("exports") or last_object
 
     def _parse_value(self, level: int) -> Value:
         if self._peek() in (*_CLOSING_BRACKETS, ",", "") or level > _MAX_DEPTH:
             return None
-        token = self._next_token()
-        if token == "[":
+        lexeme = self._next_token()
+        if lexeme == "[":
             return self._parse_list(level + 1)
-        if token == "{":
+        if lexeme == "{":
             return self._parse_object(level + 1)
-        if token == "(":
+        if lexeme == "(":
             self._position -= 1
-        return _unquote_token(token) if token[0] in "\"'`" else self._variables.get(token)
+        return _unquote_token(lexeme) if lexeme[0] in "\"'`" else self._variables.get(lexeme)
 
     def _parse_list(self, level: int) -> Value:
         values: list[Value] = []
@@ -92,20 +92,20 @@ class _ScriptParser:
     def _skip_to_next_entry(self) -> None:
         """Skip the rest of the current JavaScript array item or object property, including its comma."""
         depth = 0
-        while (token := self._peek()) and (depth or token not in _CLOSING_BRACKETS):
+        while (lexeme := self._peek()) and (depth or lexeme not in _CLOSING_BRACKETS):
             self._next_token()
-            if token == "," and not depth:
+            if lexeme == "," and not depth:
                 return
-            depth += (token in _OPENING_BRACKETS) - (token in _CLOSING_BRACKETS)
+            depth += (lexeme in _OPENING_BRACKETS) - (lexeme in _CLOSING_BRACKETS)
 
     def _peek(self) -> str:
         return self._tokens[self._position] if self._position < len(self._tokens) else ""
 
     def _next_token(self) -> str:
-        token = self._peek()
+        lexeme = self._peek()
         self._position += 1
-        return token
+        return lexeme
 
 
-def _unquote_token(token: str) -> str:
-    return re.sub(r"\\(.)", r"\1", token[1:-1]) if token[:1] in "\"'`" else token
+def _unquote_token(lexeme: str) -> str:
+    return re.sub(r"\\(.)", r"\1", lexeme[1:-1]) if lexeme[:1] in "\"'`" else lexeme

@@ -57,7 +57,8 @@ class SourcePage:
     def format_link(self, target: Path, link_text: str = "", fragment: str = "") -> str:
         """Return a Markdown link to a site file. The link text `link_text` defaults to the file's title."""
         href = "" if target == self.path and fragment else relative_href(target, self.path)
-        return f"[{link_text or escape_markdown(self.site.link_title(target))}]({href}{fragment and '#'}{fragment})"
+        label = link_text or escape_markdown(self.site.link_title(target))
+        return f"[{label}]({href}{fragment and '#'}{fragment})"
 
     def drop_comment(self, comment: str) -> str:
         """Record a template comment as omitted, and return "" as its replacement."""

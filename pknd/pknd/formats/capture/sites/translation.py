@@ -53,9 +53,8 @@ def translate_page(parsed: ParsedContent, path: Path, site: Site, label: str = "
         # In Wiki.js the first heading begins a section.
         heading = _LEADING_HEADING.match(text) if site.generator is Generator.GITBOOK else None
         offset = heading.end() if heading else 0
-        text = f"{text[:offset]}\n\n{escape_markdown(' '.join(description_words))}\n\n{text[offset:].lstrip(_LINE_ENDS)}".lstrip(
-            _LINE_ENDS
-        )
+        subtitle = escape_markdown(" ".join(description_words))
+        text = f"{text[:offset]}\n\n{subtitle}\n\n{text[offset:].lstrip(_LINE_ENDS)}".lstrip(_LINE_ENDS)
     parsed = replace(parsed, omissions=(*parsed.omissions, *translator.page.omissions))
     if text != original:
         parsed = _with_converted_text(parsed, original, text, translator.page.comments)

@@ -22,7 +22,8 @@ _OTHER_TAGS = (
     "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover"
 )
 _MARKUP_START = lazy_pattern(
-    rf"<(?:!--|!doctype html|(?P<word>{_AMBIGUOUS_TAGS})(?: [a-z ]{{1,80}})?>|/?(?:{_AMBIGUOUS_TAGS}|{_OTHER_TAGS})(?=[\s>]|/>|$))",
+    rf"<(?:!--|!doctype html|(?P<word>{_AMBIGUOUS_TAGS})(?: [a-z ]{{1,80}})?>"
+    rf"|/?(?:{_AMBIGUOUS_TAGS}|{_OTHER_TAGS})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )
 BLOCK_TAG = re.compile(

@@ -65,7 +65,7 @@ def format_text(text: str, code: str) -> str:
     if len(sections) < 4 and "@" not in sections[-1]:
         return text
     return "".join(
-        text if token == "@" or token.lower() == "general" else _literal_text(token) for token in sections[-1]
+        text if code == "@" or code.lower() == "general" else _literal_text(code) for code in sections[-1]
     )
 
 
@@ -151,7 +151,9 @@ def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
     if _EXACT_CONTEXT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
         power += step
     sign = "-" if power < 0 else tokens[exponent_index][1].strip("-")
-    return f"{_format_decimal(value.scaleb(-power), mantissa)}E{sign}{_fill_placeholders(str(abs(power)), tokens[exponent_index + 1 :])}"
+    digits = _format_decimal(value.scaleb(-power), mantissa)
+    exponent = _fill_placeholders(str(abs(power)), tokens[exponent_index + 1 :])
+    return f"{digits}E{sign}{exponent}"
 
 
 def _format_decimal(value: Decimal, tokens: _Tokens) -> str:

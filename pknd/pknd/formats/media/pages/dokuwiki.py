@@ -165,13 +165,15 @@ def preprocess(source: str, unconverted: list[str]) -> str:
     def rewrite_link(match: re.Match[str]) -> str:
         name = (match["page"] or match["media"] or "").strip()
         if match["page"] and re.fullmatch(r"[\w.+-]+@[\w.-]+", name):
-            return f"[[{_INTERNAL_URL_PREFIX}mail/{name}{'' if source.startswith('|', match.end()) else '|' + name}"
+            label = "" if source.startswith("|", match.end()) else f"|{name}"
+            return f"[[{_INTERNAL_URL_PREFIX}mail/{name}{label}"
         if not name or "://" in name or (match["page"] and re.search(r"[>@\\]|^#", name)):
             return match[0]
         if match["page"]:
             link_text = name.partition("#")[0].strip(":").rpartition(":")[2]
             has_link_text = source.startswith("|", match.end()) and not source.startswith("|]", match.end())
-            return f"[[{_INTERNAL_URL_PREFIX}pages/{quote(name, safe='')}{'' if has_link_text else '|' + link_text}"
+            label = "" if has_link_text else f"|{link_text}"
+            return f"[[{_INTERNAL_URL_PREFIX}pages/{quote(name, safe='')}{label}"
         if ">" in name:
             unconverted.append(name.partition(">")[0])
             return f"%%{match[0]}%%"

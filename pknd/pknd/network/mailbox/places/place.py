@@ -36,7 +36,9 @@ _HINTS = {
     PlaceFailure.FULL: "make room there",
     PlaceFailure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
     PlaceFailure.DENIED: "check that you may read, write and delete files there",
-    PlaceFailure.LOGIN: "check your access, or name it again with the right password; else pkn waits six hours",
+    PlaceFailure.LOGIN: (
+        "check your access, or name it again with the right password; else pkn waits six hours"
+    ),
     PlaceFailure.UNREADABLE: "",
     PlaceFailure.UNREACHABLE: "",
 }

@@ -355,8 +355,9 @@ class _BlockCopier:
         """Reference a part of the user's file. Each read checks it against its CID."""
         same_file_sql = "path = ? AND size = ? AND mtime_ns = ? AND key IS ? AND pieces IS ?"
         own_file = self._target.execute(
-            f"SELECT rowid FROM own_file WHERE {same_file_sql}", original
-        ).fetchone()  # noqa: S608
+            f"SELECT rowid FROM own_file WHERE {same_file_sql}",  # noqa: S608
+            original,
+        ).fetchone()
         if own_file is None:
             inserted = self._target.execute(
                 "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)", original

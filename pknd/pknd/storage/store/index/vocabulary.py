@@ -105,8 +105,9 @@ def long_words(db: sqlite3.Connection, min_chars: int) -> str:
     ).fetchone()
     uncounted: set[str] = set()
     for (words,) in db.execute(
-        f"SELECT words FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?", (_MAX_SCANNED_LISTS,)
-    ):  # noqa: S608
+        f"SELECT words FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?",  # noqa: S608
+        (_MAX_SCANNED_LISTS,),
+    ):
         uncounted.update(words.split("\n"))
     return "\n".join(("", counted or "", *(word for word in uncounted if len(word) >= min_chars), ""))
 

@@ -57,8 +57,8 @@ class QueuedArrival:
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[QueuedArrival]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
-        "SELECT seq, record, author, kind, item, time, audience, item <> id, head OR "
-        f"{IS_MERGED_BY_JOIN}, shown,"  # noqa: S608
+        "SELECT seq, record, author, kind, item, time, audience, item <> id, head OR "  # noqa: S608
+        f"{IS_MERGED_BY_JOIN}, shown,"
         " is_derived, has_mentions, is_join, is_text FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),

@@ -132,9 +132,9 @@ class CommentList:
 
     def _count(self, condition: str, **values: object) -> int:
         query = (
-            f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_VISIBLE_COMMENTS} "
+            f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_VISIBLE_COMMENTS} "  # noqa: S608
             f"AND ({condition})"
-        )  # noqa: S608
+        )
         return int(self._db.execute(query, self._parameters | values).fetchone()[0])
 
     def _select(self, index: str | None, condition: str, **values: object) -> Iterator[StoredRecord]:

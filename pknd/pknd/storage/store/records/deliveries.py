@@ -94,8 +94,8 @@ def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
     """Record that another person has these records with their contents. Also stop tracking old versions."""
     db.executemany(f"DELETE FROM undelivered WHERE {_BY_SEALED_ID}", [(cid,) for cid in sealed_ids])  # noqa: S608
     db.execute(
-        f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"
-    )  # noqa: S608
+        f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"  # noqa: S608
+    )
 
 
 def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:

@@ -101,8 +101,8 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
     """List the current titles that `items_with_title` finds and that begin with `prefix`, ignoring case."""
     condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "
-        f"AND {condition}"  # noqa: S608
+        f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
+        f"AND {condition}"
         " ORDER BY name LIMIT ?2",
         (name_key(prefix), MAX_NAMESAKES),
     )

@@ -373,8 +373,8 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
             values += tag_values
         else:
             clauses.append(
-                f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"
-            )  # noqa: S608
+                f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"  # noqa: S608
+            )
             values += tag_values * 2
     return " AND ".join(clauses), values
 

@@ -57,8 +57,8 @@ def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
     # A kept download has outlived its first version, which named the owner.
     owner = version.author if version.audience == "private" else state.owner
     rows = db.execute(
-        f"SELECT subject, time, block FROM {_PARTS_OF_ITEM} AND understood AND audience IS ? AND "
-        "(? OR author = ?)"  # noqa: S608
+        f"SELECT subject, time, block FROM {_PARTS_OF_ITEM} AND understood AND audience IS ? AND "  # noqa: S608
+        "(? OR author = ?)"
         " ORDER BY time DESC, id DESC LIMIT ?",
         (version.item_id, version.audience, state.circle is not None, owner, _MAX_PARTS),
     ).fetchall()
@@ -78,8 +78,8 @@ def has_room_for_parts(db: sqlite3.Connection, item: Cid, new_parts: int) -> boo
     Otherwise its oldest parts, which may be corrections, would be ignored.
     """
     return bool(
-        db.execute(f"SELECT count(*) FROM {_PARTS_OF_ITEM}", (item,)).fetchone()[0] + new_parts <= _MAX_PARTS
-    )  # noqa: S608
+        db.execute(f"SELECT count(*) FROM {_PARTS_OF_ITEM}", (item,)).fetchone()[0] + new_parts <= _MAX_PARTS  # noqa: S608
+    )
 
 
 def has_same_content(db: sqlite3.Connection, cid: Cid, version: Record) -> bool:

@@ -145,8 +145,8 @@ def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bo
 def find_remark_versions(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
     """List rowid, id and kind of an author's remark or relay, and of the versions that replace it."""
     rows = db.execute(
-        "SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN "
-        f"({_REMARK_OR_RELAY_KINDS}) AND rowid IN"  # noqa: S608
+        "SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN "  # noqa: S608
+        f"({_REMARK_OR_RELAY_KINDS}) AND rowid IN"
         " (SELECT rowid FROM record WHERE id = ? UNION ALL SELECT record FROM replaced WHERE old = ?)",
         (author, cid, cid),
     )

@@ -20,8 +20,9 @@ STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {STATE_OF_ITEM.replace('?', 'column1')
 def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
     """Read an item's state. An unknown item has no owner and no heads."""
     row = db.execute(
-        f"SELECT state, iif(state IS NULL, block, NULL) FROM {STATE_OF_ITEM}", (item,)
-    ).fetchone()  # noqa: S608
+        f"SELECT state, iif(state IS NULL, block, NULL) FROM {STATE_OF_ITEM}",  # noqa: S608
+        (item,),
+    ).fetchone()
     if row is None:
         return ItemState(item)
     return initial_state(decode_stored(row[1])) if row[0] is None else _decode_state(row[0])

@@ -63,8 +63,8 @@ def numbered_versions(
         _NO_LIMIT if bound is None else min(bound, _NO_LIMIT) for bound in (before, limit)
     )
     rows = db.execute(
-        f"SELECT number, {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > 1 "
-        "AND number < ?"  # noqa: S608
+        f"SELECT number, {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > 1 "  # noqa: S608
+        "AND number < ?"
         " ORDER BY number DESC LIMIT ?",
         (item, end_number, max_count),
     )
@@ -221,8 +221,8 @@ def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
         (*record.replaces, item),
     ).fetchone()
     later = db.execute(
-        f"SELECT number, time, id FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > ? "
-        "ORDER BY number",  # noqa: S608
+        f"SELECT number, time, id FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > ? "  # noqa: S608
+        "ORDER BY number",
         (item, parent_number),
     ).fetchall()
     number = next(

@@ -144,8 +144,9 @@ def put_feed(db: sqlite3.Connection, feed: StoredFeed) -> None:
     """Update a feed, unless it was removed meanwhile."""
     columns = " = ?, ".join(_FEED_COLUMNS.split(", ")[1:])
     db.execute(
-        f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?", (*_feed_values(feed), feed.number)
-    )  # noqa: S608
+        f"UPDATE OR IGNORE feed SET {columns} = ? WHERE number = ?",  # noqa: S608
+        (*_feed_values(feed), feed.number),
+    )
 
 
 def remove_feed(db: sqlite3.Connection, number: int) -> None:

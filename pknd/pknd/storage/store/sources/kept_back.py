@@ -175,5 +175,6 @@ def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> No
 
 def _select_rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[KeptBackFile]:
     return [
-        KeptBackFile(*row) for row in db.execute(f"SELECT {_COLUMNS} FROM kept_back WHERE {where}", values)
-    ]  # noqa: S608
+        KeptBackFile(*row)
+        for row in db.execute(f"SELECT {_COLUMNS} FROM kept_back WHERE {where}", values)  # noqa: S608
+    ]

@@ -48,7 +48,8 @@ def assign_page_paths(items: Iterable[ExportedItem], previous_paths: Mapping[Cid
     ):
         previous_slug = PurePosixPath(previous_paths.get(exported.item, "")).stem
         title = exported.title.removesuffix(PurePosixPath(exported.name or "").suffix)
-        exported.path = f"items/{previous_slug if previous_slug and slugs.try_reserve(previous_slug) else slugs.allocate(title)}.html"
+        slug = previous_slug if previous_slug and slugs.try_reserve(previous_slug) else slugs.allocate(title)
+        exported.path = f"items/{slug}.html"
 
 
 def content_file_path(exported: ExportedItem, *, is_own: bool) -> str:

@@ -62,8 +62,11 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
         documents.append((rowid, record, text))
     expected_of = [
         NewDocument(
-            rowid, record, True, text_stems(record.body, searchable_text(text, record.body.payload.type))
-        )  # type: ignore[union-attr,arg-type]
+            rowid,
+            record,
+            True,
+            text_stems(record.body, searchable_text(text, record.body.payload.type)),  # type: ignore[union-attr,arg-type]
+        )
         for rowid, record, text in documents
     ]
     for rowid, *_ in documents:
