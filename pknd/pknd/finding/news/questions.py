@@ -128,7 +128,7 @@ class NewItems:
                     yield arrival, hits[indexed.rowid]
 
     def awaited_texts(self) -> Iterator[tuple[int, AwaitedText, bool]]:
-        """Yield the arguments of `note_matches` for each item whose indexed text was or is incomplete."""
+        """Yield the arguments of `record_matches` for each item whose indexed text was or is incomplete."""
         complete_docs = {
             doc
             for (doc,) in select_in(

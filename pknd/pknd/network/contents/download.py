@@ -137,7 +137,7 @@ class ContentDownload:
         """Download the payload, and tell whether it is now complete.
 
         Raises:
-            BadManifest: its author's tree is invalid. ItemGone. DiskFull. NothingStays.
+            BadManifest: its author's tree is invalid. ItemGone. DiskFull. ReadBackFailed.
         """
         self._missing.start_walk()
         self.done_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, self._item.row))

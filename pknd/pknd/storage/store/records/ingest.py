@@ -73,7 +73,7 @@ def ingest(
     """Store a verified record and apply its effects, or refuse it. `now` is in ms since 1970.
 
     `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
-    has authors whose versions of other people's pages count, in addition to those from `set_near`.
+    has authors whose versions of other people's pages count, in addition to those from `set_near_authors`.
     """
     outcome = ingest_without_refresh(db, record, now, inner, near, None)
     refresh_stale_items(db, near)

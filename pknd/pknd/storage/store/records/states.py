@@ -14,7 +14,7 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stor
 STATE_OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
 """SQL for an item's row in `item_state`, joined to the record that represents the item."""
 STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {STATE_OF_ITEM.replace('?', 'column1')}"
-"""SQL like `STATE_OF_ITEM` for many items at once, for use with `select_found`."""
+"""SQL like `STATE_OF_ITEM` for many items at once, for use with `select_from_values`."""
 
 
 def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
