@@ -112,6 +112,7 @@ check: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli tools/installer/pkn_setup
 	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
 	$(BIN)/lint-imports
+	$(BIN)/python -m tools.names.check
 	npm run --silent check
 	$(BIN)/python -m tests.packaging.licences
 	$(BIN)/python tools/docs/generate.py --check

@@ -36,7 +36,7 @@ def mergeable_type(version: Record) -> str | None:
 
 
 def wording_of(version: Record) -> TextMerge:
-    """Return the `Wording` of a single version, with nothing merged into it."""
+    """Return the `TextMerge` of a single version, with nothing merged into it."""
     return TextMerge(((version.id, ()),), body_of(version).title, body_of(version).tags)
 
 
@@ -84,12 +84,12 @@ class VersionHistory(Ancestry[Cid]):
         """Find the nearest versions that each of `sides` contains or descends from."""
         return self.newest(set.intersection(*map(self.upto, sides)))
 
-    def common(self, one: Collection[Cid], other: Collection[Cid]) -> list[Cid]:
+    def common(self, first: Collection[Cid], second: Collection[Cid]) -> list[Cid]:
         """Find the nearest common ancestors of two sides.
 
         An ancestor that is missing, and that no drop names, is left out if there are others.
         """
-        nearest = self.common_ancestors([one, other])
+        nearest = self.common_ancestors([first, second])
         return [cid for cid in nearest if cid in self.versions or cid in self.dropped] or nearest
 
     def merge_heads(self, heads: Sequence[Cid], leader: Cid, has_text: Callable[[Record], bool]) -> TextMerge:

@@ -51,7 +51,7 @@ def test_a_full_disk_keeps_its_time_while_its_number_changes(anna, monkeypatch):
     assert anna.run("doctor").returncode == 0
     with monkeypatch.context() as patch:
         for module in ("pknd.storage.wiring", "pkn_cli.diagnosis.machine"):
-            patch.setattr(f"{module}.LEAST_FREE_BYTES", 1 << 60)
+            patch.setattr(f"{module}.MIN_FREE_BYTES", 1 << 60)
         first = told(anna, "disk")
         patch.setattr("pknd.storage.wiring.size", lambda _: "3 kB")
         assert told(anna, "disk")["since"] == first["since"]

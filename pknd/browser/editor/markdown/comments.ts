@@ -56,7 +56,7 @@ export function expandTabs(text: string): string {
 
 const endOf = (found: RegExpExecArray) => found.index + found[0].length;
 
-/** Port of `_Scanner` in the daemon's `comments.py`, which explains the rules. A test compares the two. */
+/** Port of `_CommentScanner` in the daemon's `comments.py`, which explains the rules. A test compares them. */
 class Scanner {
   private budget: number;
   private loopEnd = 0;

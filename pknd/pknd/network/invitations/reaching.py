@@ -73,10 +73,12 @@ async def dial_inviter(
             )
         return connection
 
-    async def dial_directly(address: Address, *, turn: AwaitTurn) -> Connection:
-        return await dial_and_check(partial(network.dial, address.host, address.port, await_turn=turn))
+    async def dial_directly(address: Address, *, await_turn: AwaitTurn) -> Connection:
+        return await dial_and_check(partial(network.dial, address.host, address.port, await_turn=await_turn))
 
-    async def dial_via_friend(dial: Callable[[], Awaitable[Connection]], *, turn: AwaitTurn) -> Connection:
+    async def dial_via_friend(
+        dial: Callable[[], Awaitable[Connection]], *, await_turn: AwaitTurn
+    ) -> Connection:
         await asyncio.sleep(_FRIEND_DELAY_SECONDS)
         return await dial_and_check(dial)
 

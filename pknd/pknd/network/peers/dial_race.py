@@ -17,9 +17,9 @@ STAGGER_SECONDS = 0.25
 
 
 class DialAttempt(Protocol):
-    """One way to dial a peer. It awaits `turn` before its handshake."""
+    """One way to dial a peer. It calls `await_turn` before its handshake."""
 
-    def __call__(self, *, turn: AwaitTurn) -> Awaitable[Connection]: ...
+    def __call__(self, *, await_turn: AwaitTurn) -> Awaitable[Connection]: ...
 
 
 async def race_dials(
@@ -42,7 +42,7 @@ async def race_dials(
             has_turn = await handshake_lock.acquire()
 
         try:
-            return await attempts[key](turn=wait_for_turn)
+            return await attempts[key](await_turn=wait_for_turn)
         except Exception as error:
             if not isinstance(error, ChannelError | OSError):
                 log.failure("peer.dial_fault", error)

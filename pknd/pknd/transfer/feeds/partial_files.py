@@ -21,7 +21,7 @@ _CHECKPOINT_BYTES = 8 * 1024 * 1024
 
 
 class PartialFile:
-    """A resumable download's file, in a folder of its own. It is a `Sink` for the HTTP client.
+    """A resumable download's file, in a folder of its own. It is a `BodySink` for the HTTP client.
 
     `check_room` raises if the disk is too full.
     """

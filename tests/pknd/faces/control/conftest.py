@@ -60,22 +60,22 @@ class Script:
 
 
 class NoCopies:
-    async def open(self, typed: str, **how: bool) -> None:
+    async def open_item(self, typed: str, **how: bool) -> None:
         pass
 
-    introduce = open
+    store_author_name = open_item
 
 
 class AllDelivered:
-    async def of_record(self, record: str) -> None:
+    async def status_of_record(self, record: str) -> None:
         return None
 
     async def undelivered(self) -> tuple[()]:
         return ()
 
-    async def deliver(self) -> None: ...
+    async def flush_and_count(self) -> None: ...
 
-    async def at_parting(self) -> tuple[()]:
+    async def drain_before_shutdown(self) -> tuple[()]:
         return ()
 
 
@@ -89,7 +89,7 @@ class ScriptedServices:
     def __getattr__(self, name: str) -> None:
         """Let the server bind the routes that no test here calls."""
 
-    def troubles(self) -> list[str]:
+    def list_problems(self) -> list[str]:
         return []
 
     async def status(self) -> Status:
@@ -112,7 +112,7 @@ class ScriptedServices:
             pid=4,
         )
 
-    def old_trust(self) -> None:
+    def stale_readers_warning(self) -> None:
         return None
 
     async def publish(self, request: PublishRequest) -> Published:
@@ -121,7 +121,7 @@ class ScriptedServices:
         await self._script.pause()
         return Published("bafy", "note", request.title or "", 1, 2, "trusted", "bafy")
 
-    async def listed(self, wanted: ListFilter) -> ItemList:
+    async def list_items(self, wanted: ListFilter) -> ItemList:
         self._script.asked.append(wanted)
         return ItemList(())
 
@@ -176,21 +176,21 @@ class ScriptedServices:
         finally:
             self._script.ended.set()
 
-    async def seen(self, upto: int, circle: str | None = None, entries: object = None) -> Seen:
+    async def mark_seen(self, upto: int, circle: str | None = None, entries: object = None) -> Seen:
         self._script.asked.append(upto)
         return Seen(0, 1)
 
-    async def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
+    async def stream_matches(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
         self._script.asked.append(request)
         self._script.fail_at(0)
         yield None
         yield 3
 
-    async def save(self, name: str, request: WatchRequest) -> Watch:
+    async def save_question(self, name: str, request: WatchRequest) -> Watch:
         self._script.asked.append((name, request))
         return Watch(name, request.query, (), None, None, None, None, 1, 0)
 
-    async def remove(self, name: str) -> Watch:
+    async def remove_question(self, name: str) -> Watch:
         self._script.asked.append(name)
         raise DomainError("no-such-watch", f"there is no saved question {name}", "pkn watch list")
 

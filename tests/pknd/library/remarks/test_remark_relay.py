@@ -66,7 +66,7 @@ class Writer:
             now=lambda: next(self._times),
             random_bytes=lambda size: hashlib.shake_128(b"%d" % next(self._random)).digest(size),
         )
-        view: Any = SimpleNamespace(near=frozenset(), readers=lambda audience: READERS.keys())
+        view: Any = SimpleNamespace(trust_network=frozenset(), readers=lambda audience: READERS.keys())
         self._passing = RemarkRelay(env, SimpleNamespace(view=view), lambda records: None)
         for person in (ANNA, BRUNO, CHIARA):
             person.join(db)

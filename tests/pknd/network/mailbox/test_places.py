@@ -30,7 +30,7 @@ from tests.support.storages import PASSWORD, free_ports, rclone_webdav, seaweed_
 async def opened(text, tmp_path, *, hours_off=0, proxy="off", intranet=()):
     config: Any = SimpleNamespace(proxy=proxy, intranet=intranet)
     now = int((time.time() + hours_off * 3600) * 1000)
-    env: Any = SimpleNamespace(now=lambda: now, random_bytes=os.urandom, chance=lambda: 0.5)
+    env: Any = SimpleNamespace(now=lambda: now, random_bytes=os.urandom, random=lambda: 0.5)
     place = open_place(*check_address(str(text), tmp_path / "home"), env, lambda: config)
     try:
         yield place

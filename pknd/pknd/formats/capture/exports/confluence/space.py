@@ -57,7 +57,7 @@ class ConfluencePage:
     labels: list[str] = field(default_factory=list)
     attachments: list[Attachment] = field(default_factory=list)
     children: list[ConfluencePage] = field(default_factory=list)
-    anchors: dict[str, str] = field(default_factory=dict)  # Fragments, by `squeezed` names of Confluence.
+    anchors: dict[str, str] = field(default_factory=dict)  # Fragments, by the normalised names of Confluence.
     path: str = ""
 
 
