@@ -153,7 +153,8 @@ class _Tools:
             raise
         if not self._may_see(item):
             raise not_found
-        document, missing_text = item.document_text, item.missing_text or item.content_problem
+        document = item.document_text
+        missing_text = item.missing_text or item.content_problem
         text = document or item.text or ""
         is_complete = not missing_text if document else item.text_state is TextState.WHOLE
         web_fields: JsonObject = {"url": item.url} if item.url else {}
@@ -164,7 +165,8 @@ class _Tools:
                     "by_user": item.trust is Trust.SELF,
                     "text": text[:_MAX_TEXT_CHARS],
                 }
-            text, is_complete = item.page_markdown or item.page_text or item.excerpt, bool(item.page_text)
+            text = item.page_markdown or item.page_text or item.excerpt
+            is_complete = bool(item.page_text)
         if item.spoken:
             # An episode has notes too. The text of a transcript is only its source.
             notes = text if item.from_feed else ""

@@ -24,7 +24,8 @@ from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, Readers
 
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
     """Change who can read an item or a team's folder. Print the plan on stderr, and then the new items."""
-    route, should_ask = CHANGE_READERS.of(item), not request.confirmed and can_ask()
+    route = CHANGE_READERS.of(item)
+    should_ask = not request.confirmed and can_ask()
     # On a terminal the user reads what would be erased, and can say no.
     request = replace(request, circle=circle, others=request.others or should_ask)
     with StatusLine("reading", enabled=not app.json):

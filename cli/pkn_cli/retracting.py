@@ -212,7 +212,8 @@ def _print_single_result(app: App, result: Retracted, *, erase: bool, was_asked:
 def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked: bool) -> None:
     deleted = [item for item in summary.items if not item.archived]
     if deleted:
-        acts, versions = {item.act for item in deleted}, sum(item.versions for item in summary.items)
+        acts = {item.act for item in deleted}
+        versions = sum(item.versions for item in summary.items)
         acts = {"cleaned"} if "cleaned" in acts else acts
         app.say(
             f"{count(len(deleted), 'item')} "

@@ -55,7 +55,8 @@ def save_new_file(name: str, chunks: Iterable[bytes]) -> str:
     temp_path = Path(f".{name[:_TEMP_STEM_CHARS]}.{os.getpid()}.new")
     try:
         replace_file(temp_path, chunks, None)
-        stem, suffix = Path(name).stem, Path(name).suffix
+        stem = Path(name).stem
+        suffix = Path(name).suffix
         for number in range(1, _MAX_NUMBERED_COPIES):
             path = Path(name if number == 1 else f"{stem} ({number}){suffix}")
             try:
@@ -93,9 +94,11 @@ def safe_name(name: str, suffix: str = "") -> str:
     cleaned = _UNSAFE_CHARS.sub("_", sanitized(base_name).replace(REPLACEMENT, "_")).strip(" .")
     if cleaned.startswith("-") or _WINDOWS_RESERVED_NAME.fullmatch(cleaned.partition(".")[0].strip()):
         cleaned = f"_{cleaned}"
-    stem, final_suffix = Path(cleaned + suffix).stem, Path(cleaned + suffix).suffix
+    stem = Path(cleaned + suffix).stem
+    final_suffix = Path(cleaned + suffix).suffix
     if len(final_suffix) > _MAX_SUFFIX_CHARS:
-        stem, final_suffix = stem + final_suffix, ""
+        stem = stem + final_suffix
+        final_suffix = ""
     max_stem_bytes = _MAX_NAME_BYTES - len(final_suffix.encode())
     return (stem.encode()[:max_stem_bytes].decode("utf-8", "ignore").rstrip(" .") or "item") + final_suffix
 

@@ -56,7 +56,8 @@ def show_tree(app: App, request: TreeRequest) -> None:
 
 
 def _entry_line(prefix: str, entry: TreeEntry) -> str:
-    reference, title = item_ref(entry.id), title_of(entry.title) + (" (front page)" if entry.front else "")
+    reference = item_ref(entry.id)
+    title = title_of(entry.title) + (" (front page)" if entry.front else "")
     if (width := terminal_width()) is not None:
         title = clip(title, max(width - len(prefix) - len(reference) - 2, _MIN_TITLE_COLUMNS))
     return f"{prefix}{title}  {accent(reference)}"

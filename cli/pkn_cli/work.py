@@ -49,7 +49,8 @@ def run_with_progress(
         Failure: it failed, or broke off.
         Interrupted: the user pressed Ctrl-C.
     """
-    done, total = 0, None
+    done = 0
+    total = None
 
     def describe_progress() -> str:
         # An import without a total is still reading files.

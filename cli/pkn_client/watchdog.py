@@ -53,10 +53,12 @@ class Watchdog:
 
     def _watch(self) -> None:
         system.ignore_interrupts()
-        last_progress, failed_probes = 0, 0
+        last_progress = 0
+        failed_probes = 0
         while not self._closed.wait(_QUIET_SECONDS):
             if self._progress != last_progress or self._probe() or self._progress != last_progress:
-                last_progress, failed_probes = self._progress, 0
+                last_progress = self._progress
+                failed_probes = 0
                 continue
             if self._closed.is_set():
                 return

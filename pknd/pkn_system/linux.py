@@ -53,7 +53,10 @@ _LOCAL_FUSE_PREFIXES = (
     "fuse.encfs",
     "fuse.mergerfs",
 )
-_AT_FDCWD, _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, _STATX_BYTES = -100, 0x100, 0x800, 256
+_AT_FDCWD = -100
+_AT_SYMLINK_NOFOLLOW = 0x100
+_STATX_BTIME = 0x800
+_STATX_BYTES = 256
 _STATX_FIELDS = "=I76xqI"
 """`stx_mask` and `stx_btime` of statx(2), which Python does not wrap."""
 
@@ -95,7 +98,8 @@ class Linux(Posix):
             mounts = Path("/proc/self/mounts").read_bytes().splitlines()
         except OSError:
             return None
-        deepest_mount, kind = b"", ""
+        deepest_mount = b""
+        kind = ""
         folder = os.fsencode(path)
         for line in mounts:
             _, mount_point, mount_type, *_ = line.split(b" ")
@@ -105,7 +109,8 @@ class Linux(Posix):
             )
             is_inside = mount_point == b"/" or folder == mount_point or folder.startswith(mount_point + b"/")
             if is_inside and len(mount_point) >= len(deepest_mount):
-                deepest_mount, kind = mount_point, mount_type.decode("ascii", "replace")
+                deepest_mount = mount_point
+                kind = mount_type.decode("ascii", "replace")
         return (
             kind
             if kind.startswith(_REMOTE_TYPE_PREFIXES) and not kind.startswith(_LOCAL_FUSE_PREFIXES)

@@ -53,7 +53,8 @@ class Daemon:
     async def run(self) -> None:
         """Run until stopped."""
         STREAKS.set({})
-        storage, env = self.storage, self.storage.env
+        storage = self.storage
+        env = self.storage.env
         self.social = social = await open_social(storage)
         self.network = network = await open_network(storage, social)
         self.library = library = LibraryWing(storage, social, network)

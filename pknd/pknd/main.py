@@ -268,7 +268,8 @@ async def _run_until_stopped(
 
     The first signal asks the daemon to stop, and the second cancels it.
     """
-    stop, signalled = asyncio.Event(), asyncio.Event()
+    stop = asyncio.Event()
+    signalled = asyncio.Event()
     daemon = asyncio.ensure_future(run(config, home, stop))
     loop = asyncio.get_running_loop()
 

@@ -105,7 +105,8 @@ def document_format(media_type: str, name: str | None) -> FileFormat | None:
 
     The name counts too: earlier releases typed mails and notebooks as plain text, and guessed at zip files.
     """
-    by_type, by_name = DOCUMENT_BY_TYPE.get(media_type), DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
+    by_type = DOCUMENT_BY_TYPE.get(media_type)
+    by_name = DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
     if by_name is None or (by_type is not None and not by_type.begins.startswith(_ZIP)):
         return by_type
     if media_type == "text/plain":

@@ -42,7 +42,8 @@ class ReplyHead:
             name, colon, value = line.partition(":")
             if not colon:
                 raise BadReply("a header has no value")
-            name, value = name.lower(), value.strip()
+            name = name.lower()
+            value = value.strip()
             self.headers[name] = f"{self.headers[name]}, {value}" if name in self.headers else value
         length = self.headers.get("content-length")
         self.length = None if length is None else number(length)

@@ -65,7 +65,10 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
             setattr(defined, name, method)
     # Libraries read these options to learn what a dataclass can do.
     options = defined.__dataclass_params__
-    options.init, options.repr, options.eq, options.frozen = True, True, eq, frozen
+    options.init = True
+    options.repr = True
+    options.eq = eq
+    options.frozen = frozen
     return cast("type[T]", defined)
 
 
@@ -96,7 +99,8 @@ class _LazyInit:
     """A descriptor that replaces itself by the `__init__` of a standard dataclass with the same fields."""
 
     def __init__(self, cls: Any, *, frozen: bool) -> None:
-        self._cls, self._frozen = cls, frozen
+        self._cls = cls
+        self._frozen = frozen
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
         cls = self._cls

@@ -65,7 +65,8 @@ def bookmarks(app: App, tags: tuple[str, ...], author: str | None, popular: bool
 def _bookmark_lines(number: int, bookmark: Bookmark) -> Iterator[str]:
     if number > 1:
         yield ""
-    reference, title = item_ref(bookmark.kept_by[0].item), title_of(bookmark.title)
+    reference = item_ref(bookmark.kept_by[0].item)
+    title = title_of(bookmark.title)
     people = f"  {len(bookmark.kept_by)} people" if len(bookmark.kept_by) > 1 else ""
     if (max_width := terminal_width()) is not None:
         title = clip(title, max_width - len(f"{number:2}  {reference}  {people}"))

@@ -118,7 +118,8 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
     result = app.call_for_result(
         recognition.AGAIN, request := recognition.AgainRequest(item, everything, decline, yes)
     )
-    files, notes = result.files, result.notes
+    files = result.files
+    notes = result.notes
     while result.warning:
         if app.json or not can_ask():
             app.warn(f"{result.warning}. To recognise these files too, add --yes")
@@ -129,7 +130,8 @@ def recognise_again(app: App, item: str | None, everything: bool, decline: bool,
         result = app.call_for_result(
             recognition.AGAIN, replace(request, confirmed=True, warning_id=result.warning_id)
         )
-        files, notes = result.files + (0 if everything else files), (*notes, *result.notes)
+        files = result.files + (0 if everything else files)
+        notes = (*notes, *result.notes)
     app.say(f"{count(files, 'file')} will be recognised again")
     for note in dict.fromkeys(notes):
         app.note(note)

@@ -41,7 +41,8 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     path, text = resolve_source(source)
     if source is None:
         detail = fetch_editable_item(app, item, "cut")
-        item, text = detail.id, text_from_editor(detail.text or "")
+        item = detail.id
+        text = text_from_editor(detail.text or "")
 
     def send(widen: bool) -> JsonObject:
         with StatusLine("publishing", enabled=not app.json):

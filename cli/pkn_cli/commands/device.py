@@ -127,10 +127,8 @@ def duplicates(app: App, retract: bool) -> None:
     items of the other machine. A copy with edits, remarks or links to it stays.
     """
     reply = run_with_progress(app, DUPLICATES, DuplicatesRequest(retract), "comparing")
-    duplicate_files, outcome = (
-        app.read_result(Duplicates, reply).duplicates,
-        "retracted" if retract else "spare",
-    )
+    duplicate_files = app.read_result(Duplicates, reply).duplicates
+    outcome = "retracted" if retract else "spare"
     if not duplicate_files:
         app.note("no file of this machine is two items")
         return
@@ -182,7 +180,8 @@ def remove(
         if dry_run:
             return
         _confirm_removal(plan)
-        ref, request = plan.id, replace(request, as_of=plan.as_of)
+        ref = plan.id
+        request = replace(request, as_of=plan.as_of)
     reply = call_with_recovery_words(lambda words: _request_removal(app, ref, replace(request, words=words)))
     removed = app.read_result(RemovedDevice, reply)
     app.say(f"{sanitized(removed.name)} is removed: {_describe_counts(removed)}")

@@ -81,7 +81,8 @@ def news(
         raise click.UsageError("--history and --follow cannot be used together")
     if ready and not follow:
         raise click.UsageError("--ready needs --follow")
-    news_filter, peek = NewsFilter(limit, not every, circle, history), peek or history
+    news_filter = NewsFilter(limit, not every, circle, history)
+    peek = peek or history
     if follow:
         _follow_news(app, news_filter, peek=peek, ready=ready)
         return
@@ -168,10 +169,8 @@ def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
 def _print_member_changes(app: App, changes: Sequence[MemberChange]) -> None:
     newcomers: dict[str, list[str]] = {}
     for change in changes:
-        name, circle = (
-            claimed_name(change.name) if change.claimed else sanitized(change.name),
-            sanitized(change.circle),
-        )
+        name = claimed_name(change.name) if change.claimed else sanitized(change.name)
+        circle = sanitized(change.circle)
         if change.present:
             newcomers.setdefault(circle, []).append("you" if change.own else name)
             continue

@@ -23,15 +23,18 @@ def restart(app: App) -> None:
     service starts it. A stopped daemon starts as it did the last time.
     """
     try:
-        options, stopped = running_options(app), True
+        options = running_options(app)
+        stopped = True
     except NotRunning as failure:
         if isinstance(failure, Starting) or is_new_home(app.home):
             raise
-        options, stopped = last_options(app, for_up=True), False
+        options = last_options(app, for_up=True)
+        stopped = False
     # A mistake in the file must not leave the user without a daemon.
     settings_offline(app, "list")
     if (unit := system_unit_of(app.home)) and (not stopped or _is_active(unit.stem)):
-        reply, started = restart_system_unit(app, unit.stem), True
+        reply = restart_system_unit(app, unit.stem)
+        started = True
     else:
         stop_daemon(app)
         reply, started = start_daemon(app, options)

@@ -51,7 +51,8 @@ def restore(app: App, file: str, yes: bool) -> None:
             file, f"to bring a page back from the trash: {trash_command}", noun="backup file"
         )
     path = input_path_for_daemon(file)
-    replace, secret = yes, ""
+    replace = yes
+    secret = ""
     while True:
         try:
             report = _restore(app, path, replace=replace, secret=secret)

@@ -106,7 +106,8 @@ def _require_home(app: App) -> None:
 
 
 def _print_service_state(app: App, manager: ServiceManager) -> None:
-    is_installed, system_unit_file = manager.file.exists(), system_unit_of(app.home)
+    is_installed = manager.file.exists()
+    system_unit_file = system_unit_of(app.home)
     if app.json:
         extra_fields = {"system_unit": str(system_unit_file)} if system_unit_file else {}
         app.print_json(

@@ -125,7 +125,8 @@ def _require_read_versions(app: App, item: str) -> tuple[str, ...]:
     to_sign = app.client.call(sign_offs.TO_SIGN.of(item))
     if to_sign.is_known:
         return to_sign.text.versions
-    ref, earlier = item_ref(to_sign.item), to_sign.earlier
+    ref = item_ref(to_sign.item)
+    earlier = to_sign.earlier
     next_step = f"read it, and try again: {typed('show {}', ref)}"
     if earlier is None or not earlier.numbers:
         raise Failure("conflict", f"you have not read {to_sign.text.words} on this machine", next_step)
@@ -188,7 +189,8 @@ def run_comment_options(
         raise click.UsageError(
             f"--{action} is no comment, and takes {'no other mark' if has_other_marks else 'no TEXT'}"
         )
-    subcommand, values = _ACTION_FLAGS[action][0], {**option_values, "item": item, "text": text}
+    subcommand = _ACTION_FLAGS[action][0]
+    values = {**option_values, "item": item, "text": text}
     arguments = {param.name: values[param.name] for param in subcommand.params if param.name in values}
     click.get_current_context().invoke(subcommand, **arguments)
     return True

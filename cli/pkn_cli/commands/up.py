@@ -95,7 +95,8 @@ def _start(
 ) -> None:
     """Start the daemon, with a recovery or a join if requested. If it already runs, print its status."""
     if new_key:
-        recover, options = True, [*options, "--new-key"]
+        recover = True
+        options = [*options, "--new-key"]
     try:
         status = app.client.json(STATUS)
     except NotRunning:

@@ -123,10 +123,8 @@ def _not_an_export_failure(path: str, file_start: bytes, item_failure: Failure |
     if item_failure is None:
         return Failure("bad-signatures", message, hint)
     if isinstance(item_failure, NotRunning):
-        message, hint = (
-            f"{message}, and {item_failure.message}",
-            f"{hint}; to check an item, {item_failure.hint}",
-        )
+        message = f"{message}, and {item_failure.message}"
+        hint = f"{hint}; to check an item, {item_failure.hint}"
     else:
         message += ", and names no item"
     return Failure(item_failure.code, message, hint, status=item_failure.status)

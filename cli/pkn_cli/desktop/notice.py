@@ -17,7 +17,8 @@ def notify(title: str, text: str) -> None:
 
 
 async def _show_notification(title: str, text: str) -> None:
-    notifier, clicked = system.notifier(), asyncio.Event()
+    notifier = system.notifier()
+    clicked = asyncio.Event()
     try:
         await notifier.connect()
         await notifier.show(title, text, clicked.set)

@@ -46,16 +46,19 @@ def diff_lines(diff: str) -> Iterator[str]:
             new.append(line[1:])
         else:
             yield from _word_diff_lines("\n".join(old), "\n".join(new))
-            old, new = [], []
+            old = []
+            new = []
             if line:
                 yield dim(line) if line.startswith("@@") else line[1:]
 
 
 def _word_diff_lines(old: str, new: str) -> Iterator[str]:
     """Yield one change: removed words struck out in red, new words in green."""
-    before, after = _WORD.findall(old), _WORD.findall(new)
+    before = _WORD.findall(old)
+    after = _WORD.findall(new)
     if max(len(before), len(after)) > _MAX_DIFF_WORDS:
-        before, after = [old], [new]
+        before = [old]
+        after = [new]
     pieces: list[str] = []
     for tag, a_from, a_to, b_from, b_to in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
         if tag == "equal":

@@ -71,7 +71,8 @@ def print_hit(rank: int, hit: Hit) -> None:
 
 def _comment_lines(comment: FoundComment) -> list[str]:
     """Return the matching passage of a comment, after the name of its author."""
-    own, claimed = comment.own, comment.author_claimed
+    own = comment.own
+    claimed = comment.author_claimed
     prefix = f"└ {author_name(comment.author, comment.author_name, claimed=claimed, own=own)}: "
     marks = [Mark(mark.start + len(prefix), mark.end + len(prefix)) for mark in comment.marks]
     return highlight_passage(prefix + comment.passage, marks)
@@ -117,7 +118,8 @@ def highlight_passage(passage: str, marks: Sequence[Mark]) -> list[str]:
     """
     text = sanitized(passage, prose=True)
     bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else ("**", "**")
-    pieces, position = [], 0
+    pieces = []
+    position = 0
     for mark in sorted(marks, key=lambda mark: mark.start):
         if position <= mark.start < mark.end <= len(text):
             pieces += [text[position : mark.start], bold_on, text[mark.start : mark.end], bold_off]

@@ -152,7 +152,8 @@ class _PathFormatter:
 
     def file_lines(self, path: str, remark: str) -> Iterator[str]:
         """Yield a file and a remark about it, on two lines if they do not fit on one."""
-        name, remark = self.display_path(path), sanitized(remark)
+        name = self.display_path(path)
+        remark = sanitized(remark)
         width = self._columns - 2
         if remark and display_width(name) + display_width(remark) + 3 <= width:
             yield f"  {name} ({remark})"

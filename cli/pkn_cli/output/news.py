@@ -16,7 +16,8 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 
 _MIN_TITLE_WIDTH = 16
-_COMMENTED_TITLE_WIDTH, _COMMENT_WIDTH = 40, 120
+_COMMENTED_TITLE_WIDTH = 40
+_COMMENT_WIDTH = 120
 _FEED_TITLE_WIDTH = 40
 _SINGULAR_ACTIONS = {
     NewsReason.VERSION: "wrote a new version of",
@@ -73,7 +74,8 @@ def _describe_action(line: NewsLine) -> str:
     if line.feed is not None:
         feed = sanitized(clip(line.feed, _FEED_TITLE_WIDTH))
         return f"{feed}:" if line.count == 1 else f"{feed}: {line.count:,} entries,"
-    actor, count = _actor_name(line), line.count
+    actor = _actor_name(line)
+    count = line.count
     if line.reason is NewsReason.QUESTION and line.item.speaker and count == 1:
         return f"{sanitized(line.item.speaker)} asks, through {signer_of(line.item)}:"
     if line.event:
@@ -105,7 +107,8 @@ def _is_rating_summary(line: NewsLine) -> bool:
 def _actor_name(line: NewsLine) -> str:
     source = line.by or line.comment or line.shared
     if source is None:
-        speaker, name = line.item.speaker, signer_of(line.item)
+        speaker = line.item.speaker
+        name = signer_of(line.item)
     else:
         speaker = line.comment.speaker if line.comment and not line.by else None
         name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)

@@ -10,7 +10,8 @@ from pkn_cli.output.terminal import can_use_colour, is_terminal
 
 _MARGIN = 2
 """Light modules around the code. The standard asks for 4, and phones are content with 2."""
-_BLACK_ON_WHITE, _RESET_COLOURS = "\x1b[38;5;16;48;5;231m", "\x1b[0m"
+_BLACK_ON_WHITE = "\x1b[38;5;16;48;5;231m"
+_RESET_COLOURS = "\x1b[0m"
 _HALF_BLOCKS = " ▄▀█"
 
 

@@ -48,7 +48,8 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
 
 def next_command(question: Question) -> str:
     """Return the command for the next step of a listed question, with its purpose."""
-    reference, passing = item_ref(question.item), question.passing or Passing()
+    reference = item_ref(question.item)
+    passing = question.passing or Passing()
     if question.act == SEND_NOTE and passing.notes:
         preview = typed("answer {} --with {}", reference, item_ref(passing.notes[0].id))
         return f"to see what would go: {preview}"
@@ -87,7 +88,8 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     elif passing.allowed and not passing.may_know:
         yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:
-        name, recipient = person.author_name, _recipient_argument(person)
+        name = person.author_name
+        recipient = _recipient_argument(person)
         if passing.allowed:
             next_step = f"to pass it on: {typed('share {} --to {} --onward', reference, recipient)}"
         else:

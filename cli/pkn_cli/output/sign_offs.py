@@ -106,7 +106,8 @@ def describe_shut_out(item: str, people: Sequence[Contributor], title: str = "it
 
 
 def print_sign_off_record(app: App, record: SignOffRecord) -> None:
-    request, ref = record.request, item_ref(record.item)
+    request = record.request
+    ref = item_ref(record.item)
     if request is not None:
         app.say_wrapped(_describe_request(request, f"{request.text.words} of {title_of(record.title)}"))
         ended = f"; the request ended {format_time(request.ended)}" if request.ended else ""

@@ -14,7 +14,8 @@ from pkn_cli.output.wrapping import wrap
 _COLUMN_GAP = 2
 _MAX_PADDED_WIDTH = 60
 # The width that the flexible column keeps while others can shrink, and the minimum for any column.
-_READABLE_WIDTH, _MIN_WIDTH = 24, 12
+_READABLE_WIDTH = 24
+_MIN_WIDTH = 12
 _MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
 

@@ -82,7 +82,8 @@ def clip(text: str, width: int) -> str:
         return f"{text[: width - 1].rstrip(' ')}…"
     from wcwidth import wcwidth
 
-    used_width, end = 0, 0
+    used_width = 0
+    end = 0
     follows_joiner = False
     for char in text:
         used_width += 0 if follows_joiner else max(wcwidth(char), 0)

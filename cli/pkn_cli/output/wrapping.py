@@ -35,7 +35,10 @@ def find_line_starts(text: str, max_width: int, *, hanging_indent: int = 0) -> l
 
     Lines after the first are `hanging_indent` columns shorter.
     """
-    starts, position, used_width, has_word = [0], 0, 0, False
+    starts = [0]
+    position = 0
+    used_width = 0
+    has_word = False
     for piece in _split_at_breaks(text):
         width = visible_width(piece)
         if not piece.isspace():
@@ -81,7 +84,8 @@ def _split_words(text: str) -> list[str]:
         if is_all_narrow(word):
             pieces.append(word)
             continue
-        begin, follows_wide = 0, False
+        begin = 0
+        follows_wide = False
         for position, char in enumerate(word):
             width = wcwidth(char)
             if position > begin and (width > 1 or (follows_wide and width == 1)):

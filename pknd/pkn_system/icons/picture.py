@@ -25,7 +25,8 @@ def draw_icon(file: Path, pixels: int = 256) -> None:
         pen.rounded_rectangle([edge * _CELL_PIXELS for edge in bar], _CELL_PIXELS, "white")
     file.parent.mkdir(parents=True, exist_ok=True)
     if file.suffix == ".icns":
-        start, end = -_MAC_MARGIN_PIXELS, side + _MAC_MARGIN_PIXELS
+        start = -_MAC_MARGIN_PIXELS
+        end = side + _MAC_MARGIN_PIXELS
         tile.crop((start, start, end, end)).save(file)
     else:
         tile.resize((pixels, pixels), Image.Resampling.BOX).save(file)

@@ -65,7 +65,8 @@ class TrayNotifier(Notifier):
         threading.Thread(target=webbrowser.open, args=(address,), daemon=True).start()
 
     async def close(self) -> None:
-        window, self._window = self._window, None
+        window = self._window
+        self._window = None
         if window is not None and window.done() and not window.exception():
             with suppress(pywintypes.error):  # there is no icon yet
                 await asyncio.to_thread(_gui.Shell_NotifyIcon, _gui.NIM_DELETE, (window.result(), 0))
@@ -108,7 +109,8 @@ class TrayNotifier(Notifier):
 
 
 def _load_picture() -> int:
-    file, flags = Path(sys.prefix, "pkn.ico"), win32con.LR_LOADFROMFILE | win32con.LR_DEFAULTSIZE
+    file = Path(sys.prefix, "pkn.ico")
+    flags = win32con.LR_LOADFROMFILE | win32con.LR_DEFAULTSIZE
     try:
         return int(_gui.LoadImage(0, str(file), win32con.IMAGE_ICON, 0, 0, flags))
     except pywintypes.error:

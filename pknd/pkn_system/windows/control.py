@@ -75,7 +75,8 @@ class _InterruptibleSocket(socket.socket):
         super().shutdown(how)
 
     def recv_into(self, *arguments: Any, **keywords: Any) -> int:
-        seconds, started_at = self.gettimeout(), time.monotonic()
+        seconds = self.gettimeout()
+        started_at = time.monotonic()
         while not select.select([self], [], [], _POLL_SECONDS)[0]:
             if self._is_shut:
                 return 0

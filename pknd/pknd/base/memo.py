@@ -36,7 +36,8 @@ class Memo:
     def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
         """Look up a result, and return its slot. A result that was stored with another `stamp` is stale."""
         with self._lock:
-            entry, clear_count = self._entries.get(key), self._clear_count
+            entry = self._entries.get(key)
+            clear_count = self._clear_count
 
         def put(value: object, size: int) -> None:
             with self._lock:

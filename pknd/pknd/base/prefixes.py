@@ -4,5 +4,6 @@ from __future__ import annotations
 
 
 def common_prefix(*texts: str) -> str:
-    first, last = min(texts, default=""), max(texts, default="")
+    first = min(texts, default="")
+    last = max(texts, default="")
     return next((first[:index] for index, character in enumerate(first) if character != last[index]), first)

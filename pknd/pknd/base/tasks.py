@@ -47,7 +47,8 @@ STREAKS = ContextVar[dict[object, FailureStreak]]("STREAKS")
 
 def record_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
     """Count a failure for the list of alerts. The streak ends unless another follows within `seconds`."""
-    streaks, now = STREAKS.get({}), asyncio.get_running_loop().time()
+    streaks = STREAKS.get({})
+    now = asyncio.get_running_loop().time()
     previous = streaks.get(key or name)
     failures, began_at = (
         (previous.failures, previous.began_at) if previous and now < previous.ends_at else (0, now)
@@ -60,7 +61,9 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
 
     An error in one part must not end the others. Stored data is not at risk, and a later run does the work.
     """
-    clock, key, backoff = asyncio.get_running_loop().time, object(), 0.0
+    clock = asyncio.get_running_loop().time
+    key = object()
+    backoff = 0.0
     try:
         while True:
             began_at = clock()
@@ -70,7 +73,8 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
             except Exception as error:
                 if isinstance(error, DomainError):
                     # Expected errors, such as a full disk, say what to do.
-                    max_backoff, hint = _MAX_EXPECTED_BACKOFF_SECONDS, error.hint
+                    max_backoff = _MAX_EXPECTED_BACKOFF_SECONDS
+                    hint = error.hint
                     log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=hint)
                 else:
                     max_backoff = _MAX_BACKOFF_SECONDS

@@ -22,7 +22,8 @@ from typing import IO, cast
 from pkn_protocol.caches import clear_text_caches, register
 from pkn_system import system
 
-REQUEST, DONE = b"A", b"D"
+REQUEST = b"A"
+DONE = b"D"
 _CLEAR_CACHES = b"!"
 """Tells a child to empty its caches of words. It has no reply."""
 MAX_REPLY_BYTES = 32 * 1024 * 1024
@@ -206,7 +207,8 @@ class Worker:
         return self._child
 
     def _end_child(self) -> None:
-        child, self._child = self._child, None
+        child = self._child
+        self._child = None
         if child is not None:
             child.kill_at(-math.inf)
             child.process.wait()

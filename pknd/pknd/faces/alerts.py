@@ -23,7 +23,8 @@ class AlertList:
     """Collector of alerts. It runs its checks on each request, so no alert outlasts its cause."""
 
     def __init__(self, env: Environment) -> None:
-        self._env, self._failure_streaks = env, STREAKS.get({})
+        self._env = env
+        self._failure_streaks = STREAKS.get({})
         self._checks: list[tuple[AlertCheck, bool]] = [
             (_check_program_replaced, False),
             (self._check_failing_work, False),
@@ -60,7 +61,8 @@ class AlertList:
             log.failure("alerts.check_failed", error)
             summary = summarise_error(error)
             alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
-        previous, now = self._first_seen.get(check, {}), self._env.now()
+        previous = self._first_seen.get(check, {})
+        now = self._env.now()
         # An alert keeps its start time when only a number in its message changes.
         since_by_code = {alert.code: since for alert, since in previous.items() if alert not in alerts}
         first_seen = self._first_seen[check] = {

@@ -80,7 +80,8 @@ class MailboxApi:
         ]
 
     async def _describe_state(self, state: MailboxState) -> Mailbox:
-        view, circle = self.people.view, state.circle or ""
+        view = self.people.view
+        circle = state.circle or ""
         lacks_place = bool(state.hint) and not state.address
         halt_reasons = (
             f"{view.name(person)[0]}'s computer does not count this one as a member"

@@ -21,7 +21,8 @@ class NewsWording:
 
 def describe_news(line: NewsLine) -> NewsWording:
     """Choose the action phrase, the link and the quotation for a line of news."""
-    address, comment = f"/items/{line.item.item}", line.comment
+    address = f"/items/{line.item.item}"
+    comment = line.comment
     if line.since is not None:
         address += f"/changes?since={line.since}"
     quote = "" if line.remark == "rating" else line.mention_line or line.plain_quote

@@ -86,7 +86,8 @@ class SharingReview:
         return Review(waiting=False)
 
     async def _list_entries(self) -> AsyncIterator[ReviewEntry]:
-        services, view = self._services(), self._people.view
+        services = self._services()
+        view = self._people.view
         recovered = (await services.status.status()).recovered
         if recovered is not None and recovered.written is None:
             yield ReviewEntry(

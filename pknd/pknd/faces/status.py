@@ -44,10 +44,14 @@ class StatusReport(AlertList):
         library: LibraryWing,
         finding: FindingWing,
     ) -> None:
-        self._storage, self._social, self._network, self._library = storage, social, network, library
+        self._storage = storage
+        self._social = social
+        self._network = network
+        self._library = library
         self._finding = finding
         super().__init__(env := storage.env)
-        self._config, self._people = storage.config, social.people
+        self._config = storage.config
+        self._people = social.people
         self._started_at = env.monotonic()
         self.add_check(storage.disk_alerts)
         self.add_check(storage.backups.alerts)
@@ -104,7 +108,8 @@ class StatusReport(AlertList):
         await self._env.store.write(lambda db: LEADS_NOTICE_READ.put(db, b""))
 
     async def _check_team_disputes(self) -> list[Alert]:
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
         return await self._env.store.read(lambda db: dispute_alerts(db, view, now)) if view.teams else []
 
     def stale_readers_warning(self) -> str | None:
@@ -114,7 +119,8 @@ class StatusReport(AlertList):
 
     async def status(self) -> Status:
         await self._env.store.wait_for_initial_check()
-        me, now = self._env.keys.author, self._env.now()
+        me = self._env.keys.author
+        now = self._env.now()
         clock_offset_ms = self._network.clocks.offset_ms()
         totals, used_bytes, index_size, unseen_news = await self._env.store.read(
             lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db), count_unseen(db, now=now))

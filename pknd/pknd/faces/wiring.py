@@ -36,8 +36,12 @@ class FacesWing:
         transfer: TransferWing,
         stop: Callable[[], None],
     ) -> None:
-        env, config, people, sync = storage.env, storage.config, social.people, network.sync
-        self._env, self._config = env, config
+        env = storage.env
+        config = storage.config
+        people = social.people
+        sync = network.sync
+        self._env = env
+        self._config = config
         self.browser = WebInterface(env, config, lambda: self.services)
         self.review = SharingReview(env, people, lambda: self.services, people.changed.notify)
         self.mailboxes = MailboxApi(env.store, people, network.mailboxes, network.joins)

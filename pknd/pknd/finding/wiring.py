@@ -43,9 +43,15 @@ class FindingWing:
     def __init__(
         self, storage: StorageWing, social: SocialWing, network: NetworkWing, library: LibraryWing
     ) -> None:
-        env, config, people = storage.env, storage.config, social.people
-        channel, sync, fetcher = network.channel, network.sync, network.fetcher
-        publisher, items, remarks = library.publisher, library.items, library.remarks
+        env = storage.env
+        config = storage.config
+        people = social.people
+        channel = network.channel
+        sync = network.sync
+        fetcher = network.fetcher
+        publisher = library.publisher
+        items = library.items
+        remarks = library.remarks
         holders = library.holders
         self._network = network
         # Indexing a long document takes seconds. It has its own reader, so that no other file waits.

@@ -187,14 +187,16 @@ class Items:
         passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None],
     ) -> None:
         """Set the `finding` subsystem's functions that fill in an item's `related` and `passing` details."""
-        self._find_related, self._read_passing = related, passing
+        self._find_related = related
+        self._read_passing = passing
 
     async def publish(self, request: PublishRequest) -> Published:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""
         return await retry_on_conflict(partial(self._publish, request))
 
     async def _publish(self, request: PublishRequest) -> Published:
-        default, publisher = self._config.config.default_audience, self._publisher
+        default = self._config.config.default_audience
+        publisher = self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         if has_mentions(request):
@@ -286,7 +288,8 @@ class Items:
         *,
         is_suggested: bool,
     ) -> Published:
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
 
         def plan(
             db: sqlite3.Connection,
@@ -333,7 +336,9 @@ class Items:
         return replace(reply, warnings=(*reply.warnings, *filter(None, [self._clock_warning()])))
 
     async def _write_edit(self, plan: EditPlan, file: str | None, *, is_suggested: bool) -> Published:
-        base_version, item, request = plan.base_version, plan.item, plan.request
+        base_version = plan.base_version
+        item = plan.item
+        request = plan.request
         if request.path is None and request.text is None and item.payload is not None and plan.text is None:
             await self.contents.require(base_version, _FETCH_SECONDS)
         audience = base_version.record.audience or PUBLIC
@@ -412,7 +417,8 @@ class Items:
 
         Without `with_folders`, a list of the trash omits the items that were trashed with their folder.
         """
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
 
         def read_page(db: sqlite3.Connection) -> ItemList:
             if list_filter.trash:
@@ -435,7 +441,8 @@ class Items:
             )
             versions: list[StoredRecord] = []
             if not (list_filter.cursor or "").startswith(_STRANGERS_CURSOR_PREFIX):
-                versions, before = read(db, store_filter, limit=list_filter.limit + 1, before=before), None
+                versions = read(db, store_filter, limit=list_filter.limit + 1, before=before)
+                before = None
             cursor_prefix = _STRANGERS_CURSOR_PREFIX if len(versions) < list_filter.limit else ""
             if strangers and (remaining := list_filter.limit + 1 - len(versions)):
                 versions += read(db, replace(store_filter, passers_by=True), limit=remaining, before=before)
@@ -449,7 +456,8 @@ class Items:
         return await self._env.store.read(read_page)
 
     async def bookmarks(self, bookmark_filter: BookmarkFilter) -> Bookmarks:
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
         return await self._env.store.read(
             lambda db: self._bookmarks.list_bookmarks(db, bookmark_filter, view, now)
         )
@@ -516,7 +524,10 @@ class Items:
         related: bool = False,
         page: int = 1,
     ) -> ItemDetail:
-        view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
+        view = self._people.view
+        holders = self._holders()
+        files = self._env.store.files
+        now = self._env.now()
         connections = LinkCache(self.memo, self._env.store.changes, view)
 
         def read_detail(db: sqlite3.Connection) -> ItemDetail:
@@ -582,7 +593,8 @@ class Items:
 
         def find_page(db: sqlite3.Connection) -> int:
             try:
-                item, cid = find_item(db, ref).record.item_id, find_record(db, comment).record.id
+                item = find_item(db, ref).record.item_id
+                cid = find_record(db, comment).record.id
             except DomainError:
                 return 1
             return find_page_number(db, item, cid, now=self._env.now())
@@ -593,7 +605,8 @@ class Items:
         """Tell whether the user wrote any of an item's superseded versions."""
         if item.versions < 2 or not any(contributor.own for contributor in item.contributors):
             return False
-        cid, me = parse_cid(item.item), self._people.view.me
+        cid = parse_cid(item.item)
+        me = self._people.view.me
         return await self._env.store.read(
             lambda db: any(
                 version.record.author == me and not version.head for version in distinct_versions(db, cid)
@@ -683,7 +696,8 @@ class Items:
 
         `extra_warnings` gives the caller's own warnings. `unchanged` means that no new version was needed.
         """
-        item, audience = record.body, record.audience or PUBLIC
+        item = record.body
+        audience = record.audience or PUBLIC
         connections = LinkCache(self.memo, self._env.store.changes, self._people.view)
 
         def collect_warnings(db: sqlite3.Connection) -> tuple[str, ...]:

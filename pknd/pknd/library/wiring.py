@@ -53,8 +53,12 @@ class LibraryWing:
     """Container of the library subsystem's services and background loops."""
 
     def __init__(self, storage: StorageWing, social: SocialWing, network: NetworkWing) -> None:
-        env, config, people = storage.env, storage.config, social.people
-        channel, sync, fetcher = network.channel, network.sync, network.fetcher
+        env = storage.env
+        config = storage.config
+        people = social.people
+        channel = network.channel
+        sync = network.sync
+        fetcher = network.fetcher
         self._people = people
         self.media = Media(env.store, MediaReader())
         self.http = HttpClient(

@@ -96,7 +96,8 @@ class Retention:
         expired = await self._write_in_batches(
             lambda db: remove_expired(db, now=now, limit=_BATCH_SIZE).records
         )
-        view, copies_ceiling = self._people.view, self._max_disk() // STRANGERS_SHARE
+        view = self._people.view
+        copies_ceiling = self._max_disk() // STRANGERS_SHARE
         await self._env.store.write(
             partial(
                 expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=copies_ceiling
@@ -155,7 +156,8 @@ class Retention:
 
     async def _trim_blocked_and_marks(self, mark_bytes: Mapping[AuthorId, int]) -> None:
         """Delete what earlier releases kept of blocked people, and floods of retraction marks."""
-        view, max_disk = self._people.view, self._max_disk()
+        view = self._people.view
+        max_disk = self._max_disk()
         for author in view.blocked:
             await self._env.store.write(partial(trim_blocked, author=author))
         for author, size in mark_bytes.items():
@@ -164,7 +166,8 @@ class Retention:
                 await self._env.store.write(partial(trim_tombstones, author=author))
 
     async def _forget_strangers(self, mark_bytes: Mapping[AuthorId, int], now: int) -> int:
-        view, online_authors = self._people.view, self._online_authors()
+        view = self._people.view
+        online_authors = self._online_authors()
         ceiling = self._max_disk() // STRANGERS_SHARE
         if view.leads:
             ceiling -= leads_disk_budget(self._max_disk())
@@ -201,10 +204,8 @@ class Retention:
         if surplus <= 0:
             return 0
         # Contents of former colleagues and friends go last: their authors no longer give them out.
-        me, distances = (
-            self._env.keys.author,
-            self._eviction_distances() | dict.fromkeys(self._people.view.former_contacts, 0),
-        )
+        me = self._env.keys.author
+        distances = self._eviction_distances() | dict.fromkeys(self._people.view.former_contacts, 0)
         for _ in range(_MAX_BATCHES):
             freed = await self._env.store.write(
                 partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH_SIZE)
@@ -223,7 +224,8 @@ class Retention:
 
         In circles, the author with the most bytes loses records first.
         """
-        view, distances = self._people.view, self._eviction_distances()
+        view = self._people.view
+        distances = self._eviction_distances()
         by_distance: dict[int, list[AuthorId]] = {}
         authors = await self._env.store.read(
             lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]

@@ -90,8 +90,13 @@ class NetworkWing:
     """Container of the services that work with other machines, and of their background loops."""
 
     def __init__(self, storage: StorageWing, social: SocialWing, channel: Network) -> None:
-        env, config, people, max_disk = storage.env, storage.config, social.people, storage.max_disk
-        self._env, self._config, self._social = env, config, social
+        env = storage.env
+        config = storage.config
+        people = social.people
+        max_disk = storage.max_disk
+        self._env = env
+        self._config = config
+        self._social = social
         self.channel = channel
         self._discard_count = 0
         self.background_writes = Tasks(_log_write_failure)
@@ -190,7 +195,8 @@ class NetworkWing:
         self._neighbours = people.view.neighbours
         self._was_hidden, channel.gate = config.config.hidden, self._hiding
         self._last_reach_setting = config.config.reach
-        self._uses_mdns, self._discovery_lock = config.config.mdns, asyncio.Lock()
+        self._uses_mdns = config.config.mdns
+        self._discovery_lock = asyncio.Lock()
         acceptances = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joiner(
             env, people, channel, self.introducers, changes, acceptances, self.directory, discovery_timer
@@ -370,7 +376,8 @@ class NetworkWing:
 
         Such a machine dials strangers only at the user's wish.
         """
-        previous_neighbours, self._neighbours = self._neighbours, self._social.people.view.neighbours
+        previous_neighbours = self._neighbours
+        self._neighbours = self._social.people.view.neighbours
         for connection in list(self.channel.connections.values()):
             is_exempt = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
             may_close = include_dialled or not is_exempt or connection.peer.author in previous_neighbours

@@ -18,7 +18,8 @@ async def open_social(storage: StorageWing) -> SocialWing:
 
     First write the records of a new identity, and resume an unfinished device removal or recovery.
     """
-    env, settings = storage.env, storage.config.config
+    env = storage.env
+    settings = storage.config.config
     await env.store.write(lambda db: write_founding_records(db, env, settings.name))
     await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
@@ -37,7 +38,8 @@ class SocialWing:
     roles: RoleCommands
 
     def __init__(self, storage: StorageWing) -> None:
-        env, config = storage.env, storage.config
+        env = storage.env
+        config = storage.config
         self.people = people = People(
             env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads
         )

@@ -268,7 +268,8 @@ def _save_unused_blocks(target: sqlite3.Connection, files: BlockFiles, saved_fol
 def _read_owner(home: Path) -> _Owner | None:
     folder = home / "keys"
     try:
-        author, key = read_author_id(folder), read_device_key(folder)
+        author = read_author_id(folder)
+        key = read_device_key(folder)
     except DomainError:
         return None
     if author is None:

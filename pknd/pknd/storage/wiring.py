@@ -22,7 +22,9 @@ class StorageWing:
     """The storage subsystem's services and background loops."""
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
-        self.env, self.config, self.home = env, config, home
+        self.env = env
+        self.config = config
+        self.home = home
         self.backups = NightlyBackups(env, config)
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""

@@ -40,7 +40,10 @@ class TransferWing:
         finding: FindingWing,
         start_site: Callable[[], Awaitable[str]],
     ) -> None:
-        env, config, people, publisher = storage.env, storage.config, social.people, library.publisher
+        env = storage.env
+        config = storage.config
+        people = social.people
+        publisher = library.publisher
         self.feed_reader = FeedReader()
         self.refresher = refresher = FeedRefresher(
             env, config, publisher, library.http, self.feed_reader, is_online=has_network

@@ -272,7 +272,8 @@ class Schedule(Generic[Source]):
             return
         fetch = state.fetches.get(cid)
         if fetch is not None and received != fetch.received:
-            fetch.received, fetch.last_progress_at = received, now
+            fetch.received = received
+            fetch.last_progress_at = now
             state.refusals_since_data = 0
 
     def came(self, source: Source, cid: Cid, fetched: int, now: float) -> None:
@@ -431,10 +432,12 @@ class Schedule(Generic[Source]):
             elif any(
                 other.not_before <= now and other.read_ahead + skipped < state.read_ahead for other in holders
             ):
-                furthest, skipped = cid, skipped + 1
+                furthest = cid
+                skipped = skipped + 1
                 continue
             if best is None or holder_count < fewest_holders:
-                best, fewest_holders = cid, holder_count
+                best = cid
+                fewest_holders = holder_count
             considered += 1
             if considered >= self._rules.look_ahead or fewest_holders <= 1:
                 break

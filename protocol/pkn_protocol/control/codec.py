@@ -115,7 +115,8 @@ def _join_path(path: str, name: str) -> str:
 def _decode_value(hint: Any, value: object, path: str, strict: bool) -> Any:
     if type(value) is hint and hint in _SCALARS:
         return value
-    origin, arguments = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    arguments = get_args(hint)
     if origin in (Union, types.UnionType):
         if value is None and types.NoneType in arguments:
             return None

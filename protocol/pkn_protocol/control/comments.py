@@ -9,8 +9,12 @@ from dataclasses import field
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
-PRESENT, CHANGED, GONE = "present", "changed", "gone"
-HERE, WAITING, PRIVATE = "here", "waiting", "private"
+PRESENT = "present"
+CHANGED = "changed"
+GONE = "gone"
+HERE = "here"
+WAITING = "waiting"
+PRIVATE = "private"
 RESOLVED, REOPENED = "resolved", "reopened"
 """The marks of a reply that sets the state of its thread."""
 

@@ -6,7 +6,9 @@ from pkn_protocol.amounts import count
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
-LOCAL, OWN_DEVICES, MAILBOX = "local", "own-devices", "mailbox"
+LOCAL = "local"
+OWN_DEVICES = "own-devices"
+MAILBOX = "mailbox"
 STAGE_WORDS = {
     LOCAL: "on this computer only",
     OWN_DEVICES: "on your own computers only",

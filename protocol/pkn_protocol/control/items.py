@@ -31,7 +31,10 @@ MAX_WAIT_MS = 600_000
 PAGE_LENGTH = 50
 """The number of versions, comments or backlinks on one page of a reply."""
 MAX_PAGES = 1_000_000
-DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION, NOT_AT_ALL = "direct", "through-author", "suggest", "none"
+DIRECTLY = "direct"
+THROUGH_AUTHOR = "through-author"
+BY_SUGGESTION = "suggest"
+NOT_AT_ALL = "none"
 
 
 @dataclass(frozen=True, slots=True)

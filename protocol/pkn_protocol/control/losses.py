@@ -7,7 +7,9 @@ from dataclasses import astuple
 from pkn_protocol.amounts import count
 from pkn_protocol.values import dataclass
 
-INSIDE_WORDS, ELSEWHERE, NOT_CLEANED = "inside-words", "elsewhere", "not-cleaned"
+INSIDE_WORDS = "inside-words"
+ELSEWHERE = "elsewhere"
+NOT_CLEANED = "not-cleaned"
 
 
 @dataclass(frozen=True, slots=True)

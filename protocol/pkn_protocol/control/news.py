@@ -40,11 +40,22 @@ REMARK_ACTS = {
     "reopened": "reopened a comment on",
 }
 """The phrase between a person's name and a title in a line of news, by `NewsLine.remark`."""
-TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
-ERASED, PARTLY_ERASED, LATE, KEPT, MOVED = "erased", "partly-erased", "late", "kept", "moved"
-MOVED_IN, MOVED_OUT, REFILED = "moved-in", "moved-out", "refiled"
-OWN_LATE, ERASURE_LATE = "late-by-you", "erasure-late"
-MOVED_AWAY, KEPT_AFTER_MOVE = "moved-away", "kept-after-move"
+TRASHED = "trashed"
+RESTORED = "restored"
+REVIVED = "revived"
+OWN_REVIVED = "revived-by-you"
+ERASED = "erased"
+PARTLY_ERASED = "partly-erased"
+LATE = "late"
+KEPT = "kept"
+MOVED = "moved"
+MOVED_IN = "moved-in"
+MOVED_OUT = "moved-out"
+REFILED = "refiled"
+OWN_LATE = "late-by-you"
+ERASURE_LATE = "erasure-late"
+MOVED_AWAY = "moved-away"
+KEPT_AFTER_MOVE = "kept-after-move"
 EVENT_WORDS = {
     MOVED_IN: ("moved", "It is now in a folder that you watch."),
     MOVED_OUT: ("moved", "It has left a folder that you watch."),
@@ -223,7 +234,8 @@ class MemberChange:
     @property
     def cause(self) -> str:
         """The reason why the person is out, as a sentence without a full stop; it may be empty."""
-        removers, person = " and ".join(self.removed_by), "you" if self.own else self.name
+        removers = " and ".join(self.removed_by)
+        person = "you" if self.own else self.name
         if self.added_by is not None:
             return f"{self.added_by} added {person}, but {removers} had removed {self.added_by}"
         return f"{removers} removed {person}" if removers else ""

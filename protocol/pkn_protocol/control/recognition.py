@@ -7,7 +7,9 @@ from pkn_protocol.values import dataclass
 
 OFF, MINE, TEAM = "off", "mine", "team"
 """The values of the setting `recognise`."""
-READ, NO_WORDS, UNREADABLE = "read", "no-words", "unreadable"
+READ = "read"
+NO_WORDS = "no-words"
+UNREADABLE = "unreadable"
 MODEL_BYTES = {"tiny": 153_544_121, "base": 292_886_385, "small": 969_477_513}
 """Size of the download of each model that the setting `speech_model` can name."""
 READERS = "everybody who can read a file also gets its words, and can search them"

@@ -51,8 +51,12 @@ class Route(Generic[Request, Result]):
         lenient: bool = False,
     ) -> None:
         self.method, self.path = line.split()
-        self.reply, self.about, self.status = reply, about, status
-        self.large, self.slow, self.switch = large, slow, switch
+        self.reply = reply
+        self.about = about
+        self.status = status
+        self.large = large
+        self.slow = slow
+        self.switch = switch
         self.request = None if request is NOTHING else request
         self.parameters: Any = self.request if self.method == "GET" else parameters
         self.body: Any = None if self.request is self.parameters else self.request
@@ -65,7 +69,8 @@ class Route(Generic[Request, Result]):
     def of(self, *references: str | int, parameters: object = None) -> Self:
         """Return a copy with the path's references filled in, and with `parameters` if it also has a body."""
         filled = copy(self)
-        filled.references, filled.given_parameters = tuple(map(str, references)), parameters
+        filled.references = tuple(map(str, references))
+        filled.given_parameters = parameters
         return filled
 
     def __repr__(self) -> str:

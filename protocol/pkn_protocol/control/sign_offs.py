@@ -10,7 +10,10 @@ from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
-PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
+PLEASE_READ = "please-read"
+REQUEST_ENDED = "request-ended"
+READ = "read"
+APPROVED = "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
 """States of a `Signer`. A member is shut out if they cannot open the request or the text."""
 SIGNATURES_TYPE = "application/vnd.pkn.signatures"

@@ -148,7 +148,8 @@ class Notice(str):
 
     def __new__(cls, text: str, next_step: NextStep | None = None, code: NoticeCode | None = None) -> Notice:
         notice = super().__new__(cls, text)
-        notice.next_step, notice.code = next_step, code
+        notice.next_step = next_step
+        notice.code = code
         return notice
 
 

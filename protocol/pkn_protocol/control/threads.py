@@ -25,10 +25,8 @@ def in_threads(
     Threads are ordered by their author's distance and then by time, and replies by time, as in `comments`. A
     solution's thread comes first. Marks without text of their own are left out, unless they have replies.
     """
-    answered_ids, solution_ids = (
-        {comment.reply_to for comment in comments},
-        {verdict.answer for verdict in verdicts},
-    )
+    answered_ids = {comment.reply_to for comment in comments}
+    solution_ids = {verdict.answer for verdict in verdicts}
     comments = [
         comment
         for comment in comments

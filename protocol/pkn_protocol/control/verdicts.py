@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from pkn_protocol.values import dataclass
 
-STILL_TRUE, OUT_OF_DATE, SOLVED = "still-true", "out-of-date", "solved"
+STILL_TRUE = "still-true"
+OUT_OF_DATE = "out-of-date"
+SOLVED = "solved"
 MARK_TEXTS = {STILL_TRUE: "Still true.", OUT_OF_DATE: "Out of date.", SOLVED: "This solved it."}
 """The words that begin a comment with each mark, for programs that know no marks."""
 

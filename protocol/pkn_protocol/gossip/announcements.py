@@ -45,7 +45,8 @@ class Parcels:
             for fresh in records:
                 if batch and (size + fresh.size > MAX_RECORD_BYTES or len(batch) >= MAX_FETCHED_RECORDS):
                     yield SendPush(device, author, tuple(batch), hops)
-                    batch, size = [], 0
+                    batch = []
+                    size = 0
                 batch.append(fresh.id)
                 size += fresh.size
             yield SendPush(device, author, tuple(batch), hops)
@@ -62,7 +63,8 @@ def announce_messages(
             batch = tuple(shorts[offset : offset + MAX_ANNOUNCED_IDS])
             if lists and (count + len(batch) > MAX_ANNOUNCED_IDS or len(lists) >= MAX_ANNOUNCED_AUTHORS):
                 yield SendAnnounce(device, tuple(lists))
-                lists, count = [], 0
+                lists = []
+                count = 0
             lists.append(Names(author, batch, hops))
             count += len(batch)
     if lists:

@@ -169,7 +169,8 @@ class MissingRecords:
                 )
 
 
-_TIMEOUT_GROWTH, _TIMEOUT_DECAY = 1.2, 0.98
+_TIMEOUT_GROWTH = 1.2
+_TIMEOUT_DECAY = 0.98
 
 
 class Grafts:

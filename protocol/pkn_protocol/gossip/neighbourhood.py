@@ -137,7 +137,8 @@ class Neighbourhood(Generic[Key]):
     def next_exchanges(self, now: float) -> tuple[float, float]:
         """Return the times of the next exchange, with and without a missing wanted author."""
         if self._exchange_times is None:
-            limits, stretch = self.limits, min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
+            limits = self.limits
+            stretch = min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
             # Randomised, so that some nodes are early when all have started together.
             interval = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
             self._exchange_times = now + min(limits.exchange_when_lacking, interval), now + interval
@@ -156,7 +157,8 @@ class Neighbourhood(Generic[Key]):
     ) -> list[Key]:
         """Choose members of the sections with the fewest neighbours, and newly added members."""
         active = [candidate for candidate in (*self._neighbours.values(), *dialling) if candidate.sections]
-        members, chosen = [candidate for candidate in ready if candidate.sections], list[Key]()
+        members = [candidate for candidate in ready if candidate.sections]
+        chosen = list[Key]()
         counts = _count_by_section(active)
 
         def urgency(candidate: NeighbourCandidate[Key]) -> int:

@@ -58,7 +58,8 @@ class Branch:
         """
         if not self.shared:
             return Tree.AUTHOR
-        previous_author, self._duplicate_of = self._duplicate_of, author
+        previous_author = self._duplicate_of
+        self._duplicate_of = author
         return Tree.AUTHOR if previous_author in (None, author) else Tree.EVERYBODY
 
 

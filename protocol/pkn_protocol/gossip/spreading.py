@@ -35,7 +35,9 @@ class _ChargeAccount:
 
     def charge(self, amount: int, reason: str, now: int) -> None:
         forgiven = FORGIVEN_A_SECOND * max(0, now - self.updated_at) / 1000
-        self.amount, self.updated_at, self.reason = max(0.0, self.amount - forgiven) + amount, now, reason
+        self.amount = max(0.0, self.amount - forgiven) + amount
+        self.updated_at = now
+        self.reason = reason
 
 
 class TreeSpreading:

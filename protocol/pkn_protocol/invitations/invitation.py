@@ -163,10 +163,12 @@ def decode_invitation(data: bytes) -> Invitation:
     Raises:
         BadInvitation: with the flaw.
     """
-    body, checksum = data[:-_CHECKSUM_BYTES], data[-_CHECKSUM_BYTES:]
+    body = data[:-_CHECKSUM_BYTES]
+    checksum = data[-_CHECKSUM_BYTES:]
     if _checksum(body) != checksum:
         raise BadInvitation(Flaw.TYPO)
-    version, kind = data[0] >> 4, data[0] & 15
+    version = data[0] >> 4
+    kind = data[0] & 15
     if version != VERSION or kind not in tuple(Kind):
         raise BadInvitation(Flaw.TOO_NEW)
     secret_at = 2 + _HASH_BYTES
@@ -223,7 +225,8 @@ def _encode_address(address: Address) -> bytes | None:
     port = address.port.to_bytes(_PORT_BYTES, "big")
     try:
         packed = ipaddress.ip_address(address.host).packed
-        kind, content = _IP_ENTRY, packed + (b"" if address.port == DEFAULT_PORT else port)
+        kind = _IP_ENTRY
+        content = packed + (b"" if address.port == DEFAULT_PORT else port)
     except ValueError:
         kind, content = _HOST_NAME_ENTRY, port + address.host.lower().encode("ascii", "ignore")
         if not _HOST_NAME.fullmatch(address.host.lower()):
@@ -238,7 +241,8 @@ def _encode_entry(kind: int, content: bytes) -> bytes | None:
 def _decode_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
     offset = 0
     while offset < len(entries):
-        kind, length = entries[offset] >> 6, entries[offset] & _MAX_ENTRY_BYTES
+        kind = entries[offset] >> 6
+        length = entries[offset] & _MAX_ENTRY_BYTES
         content = entries[offset + 1 : offset + 1 + length]
         offset += 1 + length
         if len(content) != length:
@@ -261,9 +265,11 @@ def _decode_addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]
 
 def _decode_ip_address(content: bytes) -> Address | None:
     if len(content) in _IP_LENGTHS:
-        packed, port = content, DEFAULT_PORT
+        packed = content
+        port = DEFAULT_PORT
     elif len(content) - _PORT_BYTES in _IP_LENGTHS:
-        packed, port = content[:-_PORT_BYTES], int.from_bytes(content[-_PORT_BYTES:], "big")
+        packed = content[:-_PORT_BYTES]
+        port = int.from_bytes(content[-_PORT_BYTES:], "big")
     else:
         return None
     address = ipaddress.ip_address(packed)

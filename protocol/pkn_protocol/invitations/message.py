@@ -12,7 +12,8 @@ from pkn_protocol.values import value_class
 INVITATION_FILE_SUFFIX = ".pkninvite"
 MAX_FILE_BYTES = 64 * 1024
 """Limit on the bytes that are read from an invitation file: enough for a long mail."""
-TEAM_LABEL, INVITER_LABEL = "Team", "Invited by"
+TEAM_LABEL = "Team"
+INVITER_LABEL = "Invited by"
 _MAX_NAME_BYTES = 64
 """Names are short because Windows cuts `mailto:` at about 2,000 characters, and the invitation comes last."""
 

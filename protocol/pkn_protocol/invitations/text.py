@@ -81,7 +81,8 @@ def _decode_digits(digits: str) -> Invitation:
     if len(digits) < _digit_count(MIN_BYTES) // 2:
         raise BadInvitation(Flaw.NO_INVITATION)
     first_bytes = _parse_base32(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS_PER_DIGIT - 16)
-    version, length = first_bytes >> 12, first_bytes & 255
+    version = first_bytes >> 12
+    length = first_bytes & 255
     count = _digit_count(length)
     if not MIN_BYTES <= length <= MAX_BYTES or (len(digits) < count and version != VERSION):
         raise BadInvitation(Flaw.TYPO)

@@ -25,7 +25,8 @@ MAX_CURSOR_BYTES = 512
 MAX_HOPS = 8
 MAX_SUMMARY_NAMES = 512
 MAX_DISCARDED_TABS = 256
-_KEY_PREFIX_BYTES, _CLOCK_ENTRY_BYTES = DRAFT_FIELD_SIZES.start, DRAFT_FIELD_SIZES.step
+_KEY_PREFIX_BYTES = DRAFT_FIELD_SIZES.start
+_CLOCK_ENTRY_BYTES = DRAFT_FIELD_SIZES.step
 
 Clock: TypeAlias = Mapping[bytes, int]
 """A vector clock: the number of each tab's last batch.

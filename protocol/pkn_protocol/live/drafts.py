@@ -62,7 +62,8 @@ def merge_draft(
     typing.
     """
     clean = make_eraser(start, present, survivor, has_new_erasure=has_new_erasure, is_shared=is_shared)
-    start, present = start and start.cleaned(clean), present.cleaned(clean)
+    start = start and start.cleaned(clean)
+    present = present.cleaned(clean)
     try:
         text = merge_texts(start.text if start else None, survivor.text, present.text, ("", "")).text
     except TooDifferent:
@@ -87,7 +88,8 @@ def make_eraser(
 
     No record names those words, so they are inferred by comparing the texts.
     """
-    before, after = start.full_text if start else "", survivor.full_text
+    before = start.full_text if start else ""
+    after = survivor.full_text
     min_words = 1 if is_shared or start is None else _MIN_CONTEXT_WORDS
     phrases = sorted(
         set(_find_erased_phrases(before, present.full_text, survivor, min_words)),
@@ -122,13 +124,13 @@ def _phrase_pattern(phrase: str) -> str:
 
 def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_words: int) -> Iterator[str]:
     """Find the phrases that stood where the survivor has new gaps. A secret may consist of short words."""
-    after, front_matter = survivor.full_text, FRONT_MATTER.match(survivor.text)
-    old_lines, new_lines, field_lines = (
-        lines_of(before),
-        lines_of(after),
-        set(lines_of(front_matter[0]) if front_matter else ()),
-    )
-    in_old, in_new = set(old_lines), set(new_lines)
+    after = survivor.full_text
+    front_matter = FRONT_MATTER.match(survivor.text)
+    old_lines = lines_of(before)
+    new_lines = lines_of(after)
+    field_lines = set(lines_of(front_matter[0]) if front_matter else ())
+    in_old = set(old_lines)
+    in_new = set(new_lines)
     changed = [line for line in old_lines if line not in in_new]
     # A version that this machine never got may have had a colleague's typing.
     typed = [line for line in lines_of(present) if line not in in_new and line not in in_old]
@@ -150,22 +152,26 @@ def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_
 
 
 def _find_between(left: str, right: str, lines: Sequence[str]) -> list[str]:
-    begin, end = re.escape(left[-_CONTEXT_CHARS:]) or "^", re.escape(right[:_CONTEXT_CHARS]) or "$"
+    begin = re.escape(left[-_CONTEXT_CHARS:]) or "^"
+    end = re.escape(right[:_CONTEXT_CHARS]) or "$"
     pattern = re.compile(rf"{begin}(\S.{{0,{_MAX_PHRASE_CHARS}}}?){end}")
     return [match[1] for line in lines if (match := pattern.search(line))]
 
 
 def find_added_passages(start: DraftContent, present: DraftContent) -> list[str]:
     """List the passages that a draft added, for a page that its writer can no longer read."""
-    old_lines, new_lines = lines_of(start.full_text), lines_of(present.full_text)
-    in_old, in_new = set(old_lines) - {""}, set(new_lines)
+    old_lines = lines_of(start.full_text)
+    new_lines = lines_of(present.full_text)
+    in_old = set(old_lines) - {""}
+    in_new = set(new_lines)
     removed = _TOKEN.findall("\n".join(line for line in old_lines if line not in in_new))
     added = _TOKEN.findall("\n".join("" if line in in_old else line for line in new_lines))
     try:
         blocks = LineMatcher(None, removed, added).get_matching_blocks()
     except TooDifferent:
         blocks = []
-    passages, position = [], 0
+    passages = []
+    position = 0
     for _, match_start, size in blocks:
         # A space or a short word that both texts share does not split a new sentence.
         if len("".join(added[match_start : match_start + size]).strip()) >= _MIN_ERASED_CHARS:

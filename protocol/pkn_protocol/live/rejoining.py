@@ -41,7 +41,8 @@ def rejoin_texts(base: str, left: str, right: str) -> str:
 def _resolve_conflict(chunk: Conflict) -> Iterator[str]:
     base_lines = {line for line in chunk.base if line.strip()}
     for tag, begin, end, right_begin, right_end in LineMatcher(None, chunk.one, chunk.other).get_opcodes():
-        left, right = chunk.one[begin:end], chunk.other[right_begin:right_end]
+        left = chunk.one[begin:end]
+        right = chunk.other[right_begin:right_end]
         if tag == "equal":
             yield from left
         else:
@@ -72,7 +73,8 @@ def _join_lines(left: str, right: str) -> str | None:
     short, long = sorted((left, right), key=len)
     if short.strip() and long.startswith(short):
         return long
-    left_words, right_words = _WORD.findall(left), _WORD.findall(right)
+    left_words = _WORD.findall(left)
+    right_words = _WORD.findall(right)
     prefix = _common_prefix_length(left_words, right_words)
     suffix = _common_prefix_length(left_words[prefix:][::-1], right_words[prefix:][::-1])
     shared_words = sum(

@@ -49,7 +49,9 @@ class LiveSession:
     """
 
     def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
-        self.item, self.me, self.tree = item, me, tree
+        self.item = item
+        self.me = me
+        self.tree = tree
         self.peers: dict[DeviceId, _Peer] = {}
         self.cursors: dict[bytes, m.Cursor] = {}
         self.route = self._route_as_host = m.Attend(item, since, (me.device,))
@@ -109,7 +111,8 @@ class LiveSession:
             case m.Attend():
                 peer.route = message
             case m.Held():
-                peer.summary, peer.served_tree = message, None
+                peer.summary = message
+                peer.served_tree = None
             case m.Begin():
                 peer.summary = m.Held(self.item, message.start.time, message.start.key())
                 self.adopt_start(message.start)
@@ -125,7 +128,8 @@ class LiveSession:
     def advance(self, now: float) -> list[tuple[DeviceId, m.Message]]:
         """Update the route, process the offers, and return the messages to send with their recipients."""
         self._choose_route()
-        offers, self._offers_to_forward = [*self._offers_to_forward, *self._due_own_offers(now)], []
+        offers = [*self._offers_to_forward, *self._due_own_offers(now)]
+        self._offers_to_forward = []
         self.suspect = (
             self.upstream
             if any((offer.tab, offer.parent) in self._forwarded_offers for offer in offers)

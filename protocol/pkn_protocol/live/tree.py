@@ -178,7 +178,9 @@ class StepTree:
     def group_into_runs(self, names: Iterable[bytes]) -> Iterator[Run]:
         """Group nodes into runs that each fit a message."""
         run: list[Batch] = []
-        parent, last, size = b"", b"", 0
+        parent = b""
+        last = b""
+        size = 0
         for name in names:
             node = self.nodes[name]
             if run and (
@@ -187,8 +189,10 @@ class StepTree:
                 yield parent, tuple(run)
                 run = []
             if not run:
-                parent, size = node.parent, 0
+                parent = node.parent
+                size = 0
             run.append(node.batch)
-            last, size = name, size + node.batch.size
+            last = name
+            size = size + node.batch.size
         if run:
             yield parent, tuple(run)

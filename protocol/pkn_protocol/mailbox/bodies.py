@@ -135,10 +135,8 @@ def read_letter(body: Sequence[bytes], slot: KeySlot) -> tuple[Letter, dict[Cid,
     """Read a letter, and the secrets that it gives to the holder of a slot."""
     with errors_as_bad_file():
         fields, changes, records, boxes = body[:4]
-        circle, ring_name = (
-            read_fields(fields).text("circle", AUDIENCE_BYTES),
-            derive_key(b"ring name", slot.ring_key),
-        )
+        circle = read_fields(fields).text("circle", AUDIENCE_BYTES)
+        ring_name = derive_key(b"ring name", slot.ring_key)
         [box] = (frame[KEY_BYTES:] for frame in split_frames(boxes) if frame.startswith(ring_name))
     ring = split_evenly(unseal(slot.ring_key, box), CID_BYTES + KEY_BYTES, MAX_CHANGES)
     secrets = {Cid(pair[:CID_BYTES]): pair[CID_BYTES:] for pair in ring}
@@ -193,7 +191,8 @@ def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message
             if state not in FINAL_STATES:
                 raise BadFile("state: no refusal")
             return Refusal(fields.text("circle", AUDIENCE_BYTES), fields.text("knock", MAX_NAME_BYTES), state)
-        proof, record = fields.bytes("proof", SIGNATURE_BYTES), fields.bytes("device", 1, CHANGE_BYTES)
+        proof = fields.bytes("proof", SIGNATURE_BYTES)
+        record = fields.bytes("device", 1, CHANGE_BYTES)
         guest = cover.author, cover.device
         if verify_device_record(record) != guest or not proves_link(
             cover.secret, derive_key(b"guest", *guest), proof

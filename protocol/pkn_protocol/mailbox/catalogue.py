@@ -97,7 +97,8 @@ class Catalogue:
     def __init__(self, entries: Iterable[CatalogueEntry] = ()) -> None:
         self.entries = {entry.name: entry for entry in entries}
         self.changed: set[str] = set()
-        self._loss_count, self._last_loss_at = 0, 0
+        self._loss_count = 0
+        self._last_loss_at = 0
 
     def put(self, entry: CatalogueEntry) -> None:
         if self.entries.get(entry.name) != entry:
@@ -114,10 +115,12 @@ class Catalogue:
         Names that are not those of mailbox files are ignored.
         """
         self._loss_count *= is_within(self._last_loss_at, 2 * DAY_MS, now)
-        wait, lost = min(REPOST_DELAY_MS << self._loss_count, DAY_MS), []
+        wait = min(REPOST_DELAY_MS << self._loss_count, DAY_MS)
+        lost = []
         replaced = {name for entry in self.entries.values() if entry.cover for name in entry.cover.replaces}
         for entry in list(self.entries.values()):
-            size, since = sizes.get(entry.name), entry.missing_since or now
+            size = sizes.get(entry.name)
+            since = entry.missing_since or now
             if size == entry.size:
                 if entry.missing_since:
                     self.put(replace(entry, missing_since=0))
@@ -132,7 +135,8 @@ class Catalogue:
                 self.forget(entry.name)
                 lost.append(entry)
         if any(entry.missing_since and entry.name not in replaced for entry in lost):
-            self._loss_count, self._last_loss_at = self._loss_count + 1, now
+            self._loss_count = self._loss_count + 1
+            self._last_loss_at = now
         for name in sorted(sizes.keys() - self.entries.keys()):
             if kind := parse_file_kind(name):
                 status = FileStatus.UNREAD if sizes[name] <= MAX_FILE_BYTES else FileStatus.FOREIGN

@@ -140,7 +140,8 @@ def seal_file(
     A pack needs `secrets`, and a letter needs `ring_keys`, with one key for each recipient.
     """
     ephemeral = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
-    nonce, slots = ephemeral.public, b""
+    nonce = ephemeral.public
+    slots = b""
     body_key = derive_key(b"body", nonce, cover.secret, *secrets)
     if ring_keys is not None:
         body_key = derive_key(b"letter", seed)
@@ -192,7 +193,8 @@ class SealedFile:
     def open_cover(self, secret: bytes) -> Cover:
         """Decrypt the cover and verify its signature, which protects the whole file."""
         plaintext = unseal(derive_key(b"cover", self.lock.nonce, secret), self._cover)
-        signature, encoded_fields = plaintext[:SIGNATURE_BYTES], plaintext[SIGNATURE_BYTES:]
+        signature = plaintext[:SIGNATURE_BYTES]
+        encoded_fields = plaintext[SIGNATURE_BYTES:]
         with errors_as_bad_file():
             fields = read_fields(encoded_fields)
             author, device = verify_device_record(fields.bytes("device", 1, CHANGE_BYTES))

@@ -44,7 +44,8 @@ def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirme
 
 def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
     """Find the devices that have used a place since the last update."""
-    log, update = team.log, team.mailbox_update
+    log = team.log
+    update = team.mailbox_update
     letters = (entry.cover for entry in entries if entry.kind is FileKind.LETTER and entry.cover)
     return {
         cover.device
@@ -65,7 +66,8 @@ def members_who_followed(team: Team, entries: Collection[CatalogueEntry]) -> set
 
 
 def _letters_after_move(team: Team, entries: Collection[CatalogueEntry]) -> list[Cover]:
-    log, move = team.log, team.last_mailbox_move
+    log = team.log
+    move = team.last_mailbox_move
     return [
         cover
         for entry in entries

@@ -149,7 +149,9 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
         for change in merged.changes
         if (change.author, change.by) == act.device and not merged.knows(loss.id, change.id)
     )
-    ordinary, disputed, stolen = [], [], []
+    ordinary = []
+    disputed = []
+    stolen = []
     for letter in sorted(letters, key=lambda letter: letter.cover.author not in team.people):
         cover = letter.cover
         seats = _claimed_seats(merged, cover)
@@ -183,7 +185,8 @@ def pack_state_hash(local_state: MailboxLocalState, cover: Cover, missing: Colle
 
 def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
     """List the packs with missing records that the store may now judge differently."""
-    local_state, current = snapshot.local_state, {pack.name for pack in snapshot.packs}
+    local_state = snapshot.local_state
+    current = {pack.name for pack in snapshot.packs}
     # A replaced pack is the last trace of its erased records' parts.
     packs = [
         pack
@@ -240,7 +243,8 @@ def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
     """List the records whose payload is missing locally, and has all its parts in the mailbox."""
-    local_state, entries = snapshot.local_state, snapshot.entries
+    local_state = snapshot.local_state
+    entries = snapshot.entries
     return [
         cid
         for cid, record in (

@@ -111,10 +111,8 @@ def log_comparison_times(snapshot: MailboxSnapshot) -> dict[tuple[AuthorId, Devi
 
 def own_posted_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the user's records that lie in the mailbox with their payloads."""
-    records, packs = (
-        snapshot.local_state.stored_records,
-        [pack for pack in snapshot.packs if pack.is_sound and snapshot.is_listed(pack.name)],
-    )
+    records = snapshot.local_state.stored_records
+    packs = [pack for pack in snapshot.packs if pack.is_sound and snapshot.is_listed(pack.name)]
     return {
         cid
         for cid in posted_records(snapshot, packs)
@@ -125,7 +123,8 @@ def own_posted_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the user's records that another person has stored or posted, with their payloads."""
-    me, records = snapshot.local_state.me, snapshot.local_state.stored_records
+    me = snapshot.local_state.me
+    records = snapshot.local_state.stored_records
     seen = {
         name for file, receipt in snapshot.receipts if file.cover.author != me for name in receipt.seen_packs
     }
@@ -147,10 +146,8 @@ def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
     """Map each other person to whether their latest receipt refuses the user's removals."""
-    me, files = (
-        snapshot.local_state.me,
-        sorted(snapshot.current_files(FileKind.RECEIPT), key=lambda file: file.cover.time),
-    )
+    me = snapshot.local_state.me
+    files = sorted(snapshot.current_files(FileKind.RECEIPT), key=lambda file: file.cover.time)
     # A void receipt counts too: its signer may be the one whom the user has removed.
     return {
         file.cover.author: me in file.entry.message.refused_removers
@@ -192,10 +189,8 @@ def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
 
 def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock]]:
     """List the knocks that this admin has yet to answer."""
-    local_state, entries = (
-        snapshot.local_state,
-        snapshot.entries.values() if _can_act_as_admin(snapshot) else (),
-    )
+    local_state = snapshot.local_state
+    entries = snapshot.entries.values() if _can_act_as_admin(snapshot) else ()
     refused = {
         entry.message.knock
         for entry in entries

@@ -100,7 +100,9 @@ class MailboxSnapshot:
     """
 
     def __init__(self, local_state: MailboxLocalState, entries: Mapping[str, CatalogueEntry]) -> None:
-        self.local_state, self.entries, self.log = local_state, dict(entries), local_state.team.log
+        self.local_state = local_state
+        self.entries = dict(entries)
+        self.log = local_state.team.log
         self.files = {
             name: SignedFile(name, entry, cover, local_state.is_member_device(cover.author, cover.device))
             for name, entry in entries.items()
@@ -146,7 +148,8 @@ class MailboxSnapshot:
 
     def missing_records(self, entry: CatalogueEntry) -> frozenset[Cid]:
         """Find the records of a pack that this machine lacks, or whose payload it lacks."""
-        stored, contents = self.local_state.stored_records, entry.contents
+        stored = self.local_state.stored_records
+        contents = entry.contents
         without_payload = (
             cid for cid in contents.with_payload if cid in stored and stored[cid].has_payload is False
         )
@@ -161,7 +164,8 @@ class MailboxSnapshot:
 
     def is_unread_pack(self, file: SignedFile) -> bool:
         """Tell whether a file is a former member's pack that may have the only copy of a record."""
-        author, device = file.cover.author, file.cover.device
+        author = file.cover.author
+        device = file.cover.device
         if (
             file.is_sound
             or file.entry.kind is not FileKind.PACK

@@ -71,10 +71,12 @@ class TurnTimer:
     """A timer for the random wait before work that any member could do, so that it is seldom done twice."""
 
     def __init__(self) -> None:
-        self._started_at, self._delay = 0, 0
+        self._started_at = 0
+        self._delay = 0
 
     def start(self, now: int, delay: int) -> None:
-        self._started_at, self._delay = now, delay
+        self._started_at = now
+        self._delay = delay
 
     def is_due(self, now: int) -> bool:
         return bool(self._started_at) and not is_within(self._started_at, self._delay, now)
@@ -96,7 +98,8 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
     A device keeps one up-to-date letter, and a notice for each person whom its user removed recently.
     """
-    local_state, team = snapshot.local_state, snapshot.local_state.team
+    local_state = snapshot.local_state
+    team = snapshot.local_state.team
     # Members delete a removed machine's letter after a month, and it must not be written again.
     if local_state.due_for_removal or not (
         local_state.is_member or _has_recent_change(local_state, team.log.heads)
@@ -151,7 +154,9 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
     Only present members can open them.
     """
-    local_state, log, move = snapshot.local_state, snapshot.log, snapshot.local_state.team.last_mailbox_move
+    local_state = snapshot.local_state
+    log = snapshot.log
+    move = snapshot.local_state.team.last_mailbox_move
     if move is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
     people = local_state.team.people
@@ -164,7 +169,8 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     )
     # A lost device may have made them believe that they are out.
     misled = people if any(not log.knows(move, loss.id) for loss, _ in log.acts(Lost)) else set()
-    plans, written_digests = [], {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
+    plans = []
+    written_digests = {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
     for readers, heads in (
         (members_at_move, {move}),
         ((guests - members_at_move | misled) & people, {move, *log.heads}),
@@ -178,7 +184,8 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Plan the notice for a place that an admin has left without a move, so that members check their own."""
-    local_state, update = snapshot.local_state, snapshot.local_state.team.mailbox_update
+    local_state = snapshot.local_state
+    update = snapshot.local_state.team.mailbox_update
     if update is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
     keys = [key for person in sorted(local_state.team.people) for key in _recipient_keys(local_state, person)]
@@ -194,7 +201,8 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
 
     `limit` is the size of a full pack, if the storage has refused a larger one.
     """
-    local_state, stored = snapshot.local_state, snapshot.local_state.stored_records
+    local_state = snapshot.local_state
+    stored = snapshot.local_state.stored_records
     if not snapshot.may_write or local_state.team.writing_tag is None:
         return PostingPlan()
     postable = _postable_records(snapshot)
@@ -221,10 +229,8 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
         in_void_packs = [
             pack.entry.contents.records for pack in snapshot.packs if own_unposted and not pack.is_sound
         ]
-        unposted, replacements = (
-            unposted & own_unposted.union(*in_void_packs),
-            replacements if own_unposted else [],
-        )
+        unposted = unposted & own_unposted.union(*in_void_packs)
+        replacements = replacements if own_unposted else []
     for index, plan in enumerate(replacements):
         if limit and sum(snapshot.entries[name].size for name in plan.replaces) > limit:
             unposted |= stored.keys() & plan.records
@@ -245,7 +251,8 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
 
 def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> set[Cid]:
     """Find the stored records that `packs` already carry, so that this machine has nothing to add."""
-    stored, posted = snapshot.local_state.stored_records, set()
+    stored = snapshot.local_state.stored_records
+    posted = set()
     for pack in packs:
         contents = pack.entry.contents
         for cid in contents.records:
@@ -270,7 +277,8 @@ def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
 
 def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
     """List the files that nobody needs any more, parts first (rule 10)."""
-    local_state, to_delete = snapshot.local_state, set[str]()
+    local_state = snapshot.local_state
+    to_delete = set[str]()
     if not (snapshot.may_write and local_state.is_participating):
         return []
     ruined = {
@@ -279,7 +287,8 @@ def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
         if (entry.kind, entry.status) == (FileKind.PACK, FileStatus.RUINED)
     }
     for file in snapshot.files.values():
-        entry, is_own = file.entry, file.cover.device == local_state.device
+        entry = file.entry
+        is_own = file.cover.device == local_state.device
         is_old = local_state.now - entry.found >= RETENTION_MS
         if not file.is_sound:
             if _void_duration(snapshot, file) >= (
@@ -325,7 +334,8 @@ def _void_duration(snapshot: MailboxSnapshot, file: SignedFile) -> int:
 
 def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the stored records that may be posted, without those that others have erased (rule 8)."""
-    local_state, log = snapshot.local_state, snapshot.log
+    local_state = snapshot.local_state
+    log = snapshot.log
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
     hidden = {
         cid
@@ -343,7 +353,8 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 
 def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator[PackPlan]:
-    spoiled, small = defaultdict(list), defaultdict(list)
+    spoiled = defaultdict(list)
+    small = defaultdict(list)
     packs = sorted(snapshot.packs, key=lambda pack: (pack.cover.time, pack.name))
     duplicates = set(
         _find_duplicate_packs(
@@ -405,7 +416,9 @@ def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) ->
 
     It keeps even the records that another pack has too, since that pack may be replaced at the same moment.
     """
-    stored, records, erasures = snapshot.local_state.stored_records, set[Cid](), dict[Cid, Cid]()
+    stored = snapshot.local_state.stored_records
+    records = set[Cid]()
+    erasures = dict[Cid, Cid]()
     for pack in packs:
         contents = pack.entry.contents
         records.update(
@@ -427,7 +440,8 @@ def _group_by_size(
     for element in elements:
         if group and (total + size_of(element) > (limit or FULL_PACK_BYTES) or len(group) == MAX_FILE_NAMES):
             yield group
-            group, total = [], 0
+            group = []
+            total = 0
         group.append(element)
         total += size_of(element)
     if group:

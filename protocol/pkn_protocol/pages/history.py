@@ -97,7 +97,8 @@ class VersionHistory(Ancestry[Cid]):
 
         `heads` are newest first.
         """
-        first, awaited = self.versions[leader], set[Cid]()
+        first = self.versions[leader]
+        awaited = set[Cid]()
         plan = wording_of(first).plan
         for head in heads[: REPLACES + 1]:
             if head == leader or len(plan) == REPLACES or not _can_merge(first, self.versions[head]):
@@ -118,7 +119,8 @@ class VersionHistory(Ancestry[Cid]):
     def _merge_fields(self, plan: MergePlan[Cid]) -> tuple[str, tuple[str, ...]]:
         """Merge titles and tags in the same steps as the text. Of two changed titles the newer wins."""
         first = body_of(self.versions[plan[0][0]])
-        title, tags = first.title, first.tags
+        title = first.title
+        tags = first.tags
         for cid, base in plan[1:]:
             has_base = bool(base) and all(version in self.versions for version, _ in base)
             old_title, old_tags = self._merge_fields(base) if has_base else (None, ())

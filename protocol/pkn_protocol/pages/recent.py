@@ -49,7 +49,8 @@ class RecentHistory(VersionHistory):
         """Find the newest eligible versions that every side has or follows, as Git finds merge bases."""
         flags: dict[Cid, int] = {}
         queue: list[tuple[int, Cid]] = []
-        uncovered, bases = set[Cid](), []
+        uncovered = set[Cid]()
+        bases = []
 
         def add_flags(versions: Iterable[Cid], bits: int) -> None:
             for cid in versions:

@@ -146,13 +146,15 @@ def state_after_version(
     `current` has the records of the heads and the merged versions. None means that `compute_item_state` is
     needed.
     """
-    rights, body = Rights(state.owner, state.audience, state.kind == PAGE, context), body_of(version)
+    rights = Rights(state.owner, state.audience, state.kind == PAGE, context)
+    body = body_of(version)
     if not (
         _is_plain_edit(state, version, rights)
         and all(cid in version.replaces and rights.may_replace(version, current[cid]) for cid in state.heads)
     ):
         return None
-    text_merge, previous = wording_of(version), state.text_merge
+    text_merge = wording_of(version)
+    previous = state.text_merge
     if rights.in_circle and not context.has_text(version) and context.has_text(current[previous.merged[0]]):
         text_merge = previous._replace(
             awaited=tuple(sorted({version.id, *previous.awaited}.difference(state.heads)))
@@ -175,11 +177,10 @@ def state_after_fork(
 
     No stored version may follow the new one. None means that `compute_item_state` is needed.
     """
-    rights, body = Rights(state.owner, state.audience, True, context), body_of(version)
-    authoritative_body, names = (
-        body if rights.is_by_owner_or_admin(version) else Item(""),
-        _collect_name_hashes([version]),
-    )
+    rights = Rights(state.owner, state.audience, True, context)
+    body = body_of(version)
+    authoritative_body = body if rights.is_by_owner_or_admin(version) else Item("")
+    names = _collect_name_hashes([version])
     if not (
         rights.in_circle
         and state.kind == PAGE
@@ -277,7 +278,8 @@ def _apply_erasures(
     if not levels:
         return state, valid_versions
     late = find_late_versions(history, valid_versions, levels)
-    level, late_ids = max((levels[cid] for cid in valid_versions), default=0), set(late)
+    level = max((levels[cid] for cid in valid_versions), default=0)
+    late_ids = set(late)
     state = state._replace(level=level, max_level=max(levels.values()), late_versions=late)
     return state, {cid: version for cid, version in valid_versions.items() if cid not in late_ids}
 
@@ -339,7 +341,8 @@ def _compute_text_merge(
     valid_drops: Sequence[Drop],
     rights: Rights,
 ) -> TextMerge:
-    has_text, readable = rights.context.has_text, heads
+    has_text = rights.context.has_text
+    readable = heads
     missing = {cid for cid in heads if not has_text(valid_versions[cid])}
     if missing and rights.in_circle:
         with_text = {
@@ -406,11 +409,13 @@ def _position_of(version: Record, inherited_position: Position, *, is_first: boo
 
 def _resolve_placements(records: Sequence[Record], rights: Rights) -> tuple[Position, TrashSetting]:
     """Find the position and the trash setting that result from `place` records, given oldest first."""
-    position, trash = Position(), TrashSetting()
+    position = Position()
+    trash = TrashSetting()
     for record in records:
         if not record.understood or record.audience != rights.audience:
             continue
-        placement, may_change = read_placement(record), rights.may_change(record)
+        placement = read_placement(record)
+        may_change = rights.may_change(record)
         if placement.path is not None and may_change:
             position = Position(record.time, record.id, placement.path, placement.rank)
         # Any writer of the circle may restore.

@@ -88,7 +88,8 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
     A private address counts only in the network of one of `interfaces`, and not if the two sides are behind
     different routers: many homes use the same private addresses.
     """
-    own_ipv4, peer_ipv4 = _ipv4_hosts(mine.hosts), _ipv4_hosts(theirs.hosts)
+    own_ipv4 = _ipv4_hosts(mine.hosts)
+    peer_ipv4 = _ipv4_hosts(theirs.hosts)
     has_other_router = bool(own_ipv4 and peer_ipv4 and own_ipv4 != peer_ipv4)
 
     def is_allowed(host: str) -> bool:
@@ -111,7 +112,8 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
 
     It must not be more local than the peer's own address: a public peer cannot point to a private one.
     """
-    ip, source = _parse_ip(host), _parse_ip(named_at)
+    ip = _parse_ip(host)
+    source = _parse_ip(named_at)
     if ip is None or (port < _MIN_PORT and port != _TLS_PORT):
         return False
     if is_public(host):

@@ -73,7 +73,8 @@ def _split_into_bundles(parts: Iterable[_T]) -> Iterator[tuple[list[_T], bool]]:
         size = len(part.data) + _ENVELOPE_BYTES + periods * _PERIOD_BYTES
         if bundle and (size > bytes_left or len(bundle) >= MAX_PARTS):
             yield bundle, True
-            bundle, bytes_left = [], MAX_DATA_BYTES
+            bundle = []
+            bytes_left = MAX_DATA_BYTES
         bundle.append(part)
         bytes_left -= size
     yield bundle, False

@@ -176,7 +176,8 @@ class Initiator:
         self._phase = _Phase.ROWS
         self._own_rows = rows
         self._solver = RowSolver(self._key, rows)
-        buffered, self._buffered_rows = self._buffered_rows, []
+        buffered = self._buffered_rows
+        self._buffered_rows = []
         return tuple(effect for message in buffered for effect in self._on_rows(message))
 
     def own_ids(self, ids: IdTable) -> Effects:
@@ -210,7 +211,8 @@ class Initiator:
             raise ChannelError(CloseCode.BAD_MESSAGE, "more groups are asked for than there are")
         if message.more:
             return ()
-        requests, self._pending_requests = self._pending_requests, []
+        requests = self._pending_requests
+        self._pending_requests = []
         return tuple(parts_messages(self.number, self._groups.answer(requests)))
 
     def _on_lacks(self, message: Lacks) -> Effects:

@@ -144,7 +144,8 @@ class GroupSolver:
         # Update the groups only after both passes, since a request can change a group's form.
         for request in requests:
             group = self._groups[request.group]
-            group.form, group.data = request.form, bytearray()
+            group.form = request.form
+            group.data = bytearray()
             group.request_count += 1
             count = request.count if request.form is Form.CODE else group.peer_id_count
             group.expected_bytes = UNIT_BYTES[request.form] * (1 if request.form is Form.PRINT else count)
@@ -171,10 +172,12 @@ class GroupSolver:
             counts[self._decoder_indices[number]] = len(self._groups[number].data) // SYMBOL_BYTES
         data = b"".join(self._groups[number].data for number in numbers)
         self._decoder.add(Symbols.from_bytes(data), counts)
-        complete, estimates = self._decoder.complete(), self._decoder.estimates()
+        complete = self._decoder.complete()
+        estimates = self._decoder.estimates()
         only_there, only_here = self._decoder.differences()
         for number in numbers:
-            group, index = self._groups[number], self._decoder_indices[number]
+            group = self._groups[number]
+            index = self._decoder_indices[number]
             if not are_distinct(group.own_short_ids):
                 yield IdsAsk(number, Form.WHOLE)
             elif (

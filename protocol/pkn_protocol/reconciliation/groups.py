@@ -115,7 +115,8 @@ class GroupSource:
     def first(self) -> tuple[list[Group], list[Part]]:
         """Return all groups with the start of their data, and the parts with the data that did not fit."""
         codes = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
-        groups, rest = [], []
+        groups = []
+        rest = []
         for number, (rows, ids, form) in enumerate(zip(self._rows, self._ids, self._forms, strict=True)):
             data = codes[number] if form is Form.CODE else whole_data(form, ids)
             head, *tail = in_parts(number, form, data)

@@ -58,7 +58,8 @@ class Encoder:
         origins = _start_offsets(counts) - self.symbol_counts
         active = np.flatnonzero(self._next_indices < ends.astype(np.uint64)[self._item_sets])
         while len(active):
-            sets, indices = self._item_sets[active], self._next_indices[active]
+            sets = self._item_sets[active]
+            indices = self._next_indices[active]
             slots = origins[sets] + indices.astype(np.int64)
             _add_to_symbols(
                 symbols, slots, self._items[active], self._checksums[active], self._counts[active]
@@ -177,7 +178,8 @@ class Decoder:
         return np.repeat(np.arange(len(self.lengths)), self.lengths)
 
     def _peel(self) -> None:
-        sets, residual = self._set_of_each_slot(), self._residual
+        sets = self._set_of_each_slot()
+        residual = self._residual
         for _ in range(MAX_PEELING_ROUNDS):
             counts = residual.counts[self._unchecked_slots]
             pure_slots = self._unchecked_slots[(counts == _ONLY_THERE) | (counts == _ONLY_HERE)]
@@ -203,16 +205,16 @@ class Decoder:
 
     def _subtract_items(self, pure_slots: Numbers, sets: Numbers) -> Numbers:
         """Subtract the items of single-item symbols from all symbols, and return the changed slots."""
-        residual, starts = self._residual, _start_offsets(self.lengths)
-        items, checks, sides = (
-            residual.items[pure_slots],
-            residual.checks[pure_slots],
-            residual.counts[pure_slots],
-        )
+        residual = self._residual
+        starts = _start_offsets(self.lengths)
+        items = residual.items[pure_slots]
+        checks = residual.checks[pure_slots]
+        sides = residual.counts[pure_slots]
         self._peeled.append((sets, items, sides))
         self._peer_surplus -= np.bincount(sets[sides == _ONLY_THERE], minlength=len(starts))
         self._peer_surplus += np.bincount(sets[sides == _ONLY_HERE], minlength=len(starts))
-        indices, states = np.zeros(len(items), np.uint64), checks.copy()
+        indices = np.zeros(len(items), np.uint64)
+        states = checks.copy()
         ends = self.lengths.astype(np.uint64)[sets]
         active = np.arange(len(items))
         touched = []

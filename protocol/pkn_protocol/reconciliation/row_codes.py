@@ -134,7 +134,8 @@ class RowSolver:
             raise ChannelError(CloseCode.BAD_MESSAGE, "other than the amount of rows that was asked for")
         if rows.more:
             return None
-        data, self._chunks = b"".join(self._chunks), []
+        data = b"".join(self._chunks)
+        self._chunks = []
         return (
             self._solve_list(data)
             if rows.form is Form.SHORT
@@ -153,7 +154,8 @@ class RowSolver:
         only_there, only_here = decoder.differences()
         if decoder.complete()[0] and len(self._items) - len(only_here[0]) + len(only_there[0]) == total:
             return self._build_difference(only_there[0], only_here[0])
-        symbol_count, estimate = int(decoder.lengths[0]), float(decoder.estimates()[0])
+        symbol_count = int(decoder.lengths[0])
+        estimate = float(decoder.estimates()[0])
         self._expected_symbols = next_symbols(symbol_count, estimate, total, self._request_count)
         self._form = Form.CODE if self._expected_symbols else Form.SHORT
         self._request_count += 1

@@ -26,7 +26,8 @@ _INCREMENT = np.uint64(1442695040888963407)
 """Knuth's generator for MMIX (The Art of Computer Programming, volume 2, 3.3.4)."""
 _RANDOM_BITS = np.uint64(24)
 _RANDOM_SHIFT = np.uint64(64 - 24)
-_ONE, _TWO = np.uint64(1), np.uint64(2)
+_ONE = np.uint64(1)
+_TWO = np.uint64(2)
 _MAX_THRESHOLD = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
 
 

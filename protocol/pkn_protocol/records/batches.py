@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pkn_protocol.records.model import Record
 
-BATCH_FIELD, BATCH_BYTES = "batch", 8
+BATCH_FIELD = "batch"
+BATCH_BYTES = 8
 
 
 def batch_of(record: Record) -> bytes | None:

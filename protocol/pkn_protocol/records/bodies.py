@@ -195,7 +195,8 @@ def _read_comment(fields: Fields) -> Comment:
 
 def _read_quote(comment: Fields, name: str, max_bytes: int) -> Quote:
     fields = Fields(comment.take(name) or {})
-    exact, occurrence = fields.text("exact", max_bytes), None
+    exact = fields.text("exact", max_bytes)
+    occurrence = None
     before, after = (fields.optional_text(key, limits.MAX_QUOTE_CONTEXT_BYTES) for key in ("before", "after"))
     if (count := fields.optional_integer("count", 2, limits.TIME_MOST)) is not None:
         likeness = fields.integer("likeness", 0, 2 * limits.MAX_QUOTE_CONTEXT_BYTES)

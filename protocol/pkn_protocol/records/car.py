@@ -106,7 +106,8 @@ class ArchiveReader:
 
     def _read_length(self, max_length: int) -> int | None:
         """Read a varint length, or return None at the end of the archive."""
-        start, value = self.offset, 0
+        start = self.offset
+        value = 0
         for index in range(_MAX_VARINT_BYTES):
             byte = self._read(1)
             if not byte:

@@ -195,7 +195,8 @@ def _measure_keys(keys: tuple[object, ...]) -> int:
     Raises:
         BadEncoding: they are no texts, or not in canonical order.
     """
-    size, previous = 0, (-1, "")
+    size = 0
+    previous = (-1, "")
     for key in keys:
         if type(key) is not str or "\0" in key:
             raise BadEncoding("a map key that is no text")

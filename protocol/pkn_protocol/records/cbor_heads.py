@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 LINK_TAG = 42
-_STRING_MAJOR_TYPES, _TAG_MAJOR_TYPE = (2, 3), 6
+_STRING_MAJOR_TYPES = (2, 3)
+_TAG_MAJOR_TYPE = 6
 
 
 def check_heads(block: bytes) -> None:

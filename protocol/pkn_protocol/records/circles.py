@@ -220,7 +220,8 @@ def open_grant(record: Record, device: Ed25519Key) -> list[EpochKey]:
 def _decrypt_earlier_keys(grant: Grant, epoch: EpochKey) -> list[EpochKey]:
     if not grant.earlier:
         return []
-    nonce, box = grant.earlier[:NONCE_BYTES], grant.earlier[NONCE_BYTES:]
+    nonce = grant.earlier[:NONCE_BYTES]
+    box = grant.earlier[NONCE_BYTES:]
     try:
         earlier_secrets = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
             box, grant.tag, nonce, _keyed_hash(epoch.secret, nonce, KEY_BYTES, _EARLIER_KEYS_DOMAIN)

@@ -61,7 +61,8 @@ def removal_records(
 
 def removal_part(record: Record) -> RemovalPart | None:
     """Read a device retraction as a part of a removal; None if its list is missing or breaks a rule."""
-    parts, data = record.extra.get("parts", 1), record.extra.get("data")
+    parts = record.extra.get("parts", 1)
+    data = record.extra.get("data")
     if not isinstance(record.body, DeviceRetraction) or type(parts) is not int or parts < 1:
         return None
     if record.body.remaining is None:

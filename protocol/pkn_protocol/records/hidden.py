@@ -44,7 +44,8 @@ def read_insertions(records: Iterable[Record]) -> list[Insertion]:
         ):
             return []
         data += piece
-    insertions, position = [], 0
+    insertions = []
+    position = 0
     while position + _INSERTION_HEADER.size <= len(data):
         offset, length = _INSERTION_HEADER.unpack_from(data, position)
         position += _INSERTION_HEADER.size + length
@@ -54,7 +55,8 @@ def read_insertions(records: Iterable[Record]) -> list[Insertion]:
 
 def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
     """Return the shared content, or a prefix of it, with its hidden comments put back."""
-    parts, copied_to = [], 0
+    parts = []
+    copied_to = 0
     for offset, text in insertions:
         if copied_to <= offset <= len(shared):
             parts += [shared[copied_to:offset], text]

@@ -17,7 +17,8 @@ from pkn_protocol.values import value_class
 
 MAX_MEMBERS = 50
 """The limit for members besides the owner. Their keys, and as many hashes of former ones, fit in a grant."""
-_TIME_BYTES, _PERSON_HASH_BYTES = 6, 8
+_TIME_BYTES = 6
+_PERSON_HASH_BYTES = 8
 
 
 @value_class
@@ -56,7 +57,8 @@ def mark(person: AuthorId) -> bytes:
 
 def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
     """Read the fields `joined` and `left` of a roster that lists `members`. Raises BadField if malformed."""
-    joined_bytes, entry_bytes = len(members) * _TIME_BYTES, _PERSON_HASH_BYTES + _TIME_BYTES
+    joined_bytes = len(members) * _TIME_BYTES
+    entry_bytes = _PERSON_HASH_BYTES + _TIME_BYTES
     joined = fields.optional_bytes("joined", joined_bytes, joined_bytes) or bytes(joined_bytes)
     left = fields.optional_bytes("left", 0, MAX_MEMBERS * entry_bytes) or b""
     if len(left) % entry_bytes:

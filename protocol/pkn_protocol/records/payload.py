@@ -63,9 +63,11 @@ def chunk_count(stored: int) -> int:
 
 def tree_levels(stored: int) -> int:
     """Return the number of manifest levels above the leaves, which is 0 for a single raw block."""
-    levels, count = 0, chunk_count(stored)
+    levels = 0
+    count = chunk_count(stored)
     while count > 1:
-        levels, count = levels + 1, -(-count // FAN_OUT)
+        levels = levels + 1
+        count = -(-count // FAN_OUT)
     return levels
 
 

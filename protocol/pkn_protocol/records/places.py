@@ -38,7 +38,8 @@ class Placement:
 def read_placement(record: Record) -> Placement:
     """Parse a `place` record. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
-    is_restore, clears_title = record.extra.get("trash") is False, record.extra.get("title") == ""
+    is_restore = record.extra.get("trash") is False
+    clears_title = record.extra.get("title") == ""
     below = record.extra.get("below")
     return Placement(
         () if is_restore else fields.added("trash", Fields.records, limits.MAX_TRASHED_HEADS),

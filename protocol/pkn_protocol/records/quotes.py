@@ -6,7 +6,8 @@ from collections.abc import Sequence
 
 from pkn_protocol.records.model import Comment, Quote, Record
 
-RESOLVED, REOPENED = "resolved", "reopened"
+RESOLVED = "resolved"
+REOPENED = "reopened"
 THREAD_MARK_TEXTS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
 """The words that begin a reply with each mark, for programs that do not know it."""
 

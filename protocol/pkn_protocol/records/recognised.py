@@ -21,7 +21,8 @@ from pkn_protocol.values import value_class
 
 RECOGNISED_MARK = "words"
 """The `mark` of a comment that carries recognised text."""
-SPEECH, SCAN = "speech", "scan"
+SPEECH = "speech"
+SCAN = "scan"
 HEADING = "Words that a program recognised in this file:"
 """The first paragraph of a part's text, for programs that show it as a comment."""
 POSITIONS_PER_PAGE = 1000
@@ -32,7 +33,8 @@ MAX_PARAGRAPH_BYTES = 3000
 _MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
 _ESCAPED = re.compile(r"\\(.)")
 _SPACES_AND_CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
-_START, _END = attrgetter("start"), attrgetter("end")
+_START = attrgetter("start")
+_END = attrgetter("end")
 _PRIORITY = attrgetter("erasures", "edits", "reading")
 
 
@@ -138,7 +140,8 @@ def read_part(record: Record) -> RecognisedPart | None:
     """Parse a comment with recognised text, or return None if it is malformed."""
     if not isinstance(body := record.body, Comment) or body.mark != RECOGNISED_MARK:
         return None
-    fields, lines = Fields(dict(record.extra)), body.text.split("\n\n")[1:]
+    fields = Fields(dict(record.extra))
+    lines = body.text.split("\n\n")[1:]
     try:
         start = fields.integer("start", 0, MAX_POSITION)
         end = fields.integer("end", start + 1, MAX_POSITION)
@@ -153,7 +156,8 @@ def read_part(record: Record) -> RecognisedPart | None:
         return None
     texts = (collapse_whitespace(_ESCAPED.sub(r"\1", line.partition("] ")[2])) for line in lines)
     paragraphs = tuple(Paragraph(*pair) for pair in zip(positions, texts, strict=True) if pair[1])
-    is_last, has_gaps = fields.take("last") is True, fields.take("gaps") is True
+    is_last = fields.take("last") is True
+    has_gaps = fields.take("gaps") is True
     return RecognisedPart(start, end, paragraphs, is_last, edits, erasures, record.id, reading, has_gaps)
 
 
@@ -180,12 +184,14 @@ def split_to_fit(part: RecognisedPart, kind: str | None) -> Iterator[RecognisedP
         part,
         paragraphs=tuple(_truncate_paragraph(paragraph) for paragraph in part.paragraphs if paragraph.text),
     )
-    start, size = part.start, len(HEADING)
+    start = part.start
+    size = len(HEADING)
     for paragraph in part.paragraphs:
         paragraph_bytes = len(_format_paragraph(paragraph, kind).encode())
         if size + paragraph_bytes > TEXT_BYTES:
             yield part.clipped(start, paragraph.position)
-            start, size = paragraph.position, len(HEADING)
+            start = paragraph.position
+            size = len(HEADING)
         size += paragraph_bytes
     yield part.clipped(start, part.end)
 
@@ -203,7 +209,8 @@ def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText
     erased_reading = min(
         (part.reading for _, part in ranked if part.erasures and part.reading), default=TIME_MOST
     )
-    winners, late = list[RecognisedPart](), list[RecognisedPart]()
+    winners = list[RecognisedPart]()
+    late = list[RecognisedPart]()
     for _, part in ranked:
         if part.reading > erased_reading and not part.erasures:
             late.append(part)

@@ -31,7 +31,9 @@ MAX_PARTS = limits.REPLACES
 """The next state names all parts of the one before in `replaces`."""
 MAX_READERS = 16
 """The limit for the keys that can open a record: the author key, and device keys."""
-TRUSTED, BLOCKED, NEITHER = "trusted", "blocked", "none"
+TRUSTED = "trusted"
+BLOCKED = "blocked"
+NEITHER = "none"
 _LENGTH_BYTES = 4
 # 64 bytes are reserved for the map with its keys, the heads of its lists, and the part's numbers.
 _MAX_ENTRIES_BYTES = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
@@ -164,7 +166,8 @@ def open_recovery(record: Record, key: Ed25519Key) -> SelfState | None:
     """
     if record.kind != KIND or not record.understood:
         return None
-    keys, box = record.extra.get("keys"), record.extra.get("box")
+    keys = record.extra.get("keys")
+    box = record.extra.get("box")
     if not isinstance(keys, bytes) or not isinstance(box, bytes):
         return None
     for offset in range(0, min(len(keys), MAX_READERS * BOX_BYTES), BOX_BYTES):

@@ -15,9 +15,11 @@ PASSED_ON = "passed-on"
 SOLVED, CLOSED = "solved", "closed"
 """The asker's marks, and the statuses that report them on a referral."""
 CLOSED_TEXT = "Closed."
-REFERRED, ENDED = "referred", "ended"
+REFERRED = "referred"
+ENDED = "ended"
 STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOSED: CLOSED_TEXT}
-ANSWER_SEPARATOR, REPLY_SEPARATOR = " answers: ", " replies: "
+ANSWER_SEPARATOR = " answers: "
+REPLY_SEPARATOR = " replies: "
 MAX_ANSWER_BYTES = TEXT_BYTES - MAX_REFERRAL_NAME_BYTES - len(ANSWER_SEPARATOR)
 """The longest answer that fits into its copy."""
 MAX_RECIPIENTS, MAX_ANSWERS = 3, 10
@@ -31,7 +33,8 @@ MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
 
 def referral_in(record: Record) -> Referral | None:
     """Return the asker's name and kind of audience if a record is a referral, or else None."""
-    body, audience = record.body, record.audience or ""
+    body = record.body
+    audience = record.audience or ""
     if record.kind != "question" or not isinstance(body, Item) or not body.derived_from:
         return None
     return body.referral if only_member(audience) or (body.relays and name_in(audience)) else None

@@ -241,7 +241,8 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         return None
     if grant.body.tag != epoch.tag or grant.body.owner is not None:
         return None
-    nonce, box = sealed[:NONCE_BYTES], sealed[NONCE_BYTES:]
+    nonce = sealed[:NONCE_BYTES]
+    box = sealed[NONCE_BYTES:]
     try:
         content = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
             box, epoch.tag + grant.author, nonce, _roster_key(epoch, nonce)
@@ -262,7 +263,8 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         return None
     members = {AuthorId(entry[:KEY_BYTES]): int.from_bytes(entry[KEY_BYTES:], "big") for entry in entries}
     # Earlier programs ignore these fields, so a bad one must not make the roster count as absent.
-    names, quit_at = _parse_member_names(fields.take("names"), [grant.author, *members]), fields.take("quit")
+    names = _parse_member_names(fields.take("names"), [grant.author, *members])
+    quit_at = fields.take("quit")
     changes = fields.take("changes")
     members.pop(grant.author, None)
     return Roster(

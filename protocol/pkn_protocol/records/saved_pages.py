@@ -46,7 +46,8 @@ def decode_saved_page(records: Iterable[Mapping[str, Value]]) -> SavedPage | Non
 
     Two devices may each have saved a page for the same version. The longer text wins.
     """
-    parts, pages = defaultdict[bytes, dict[int, bytes]](dict), []
+    parts = defaultdict[bytes, dict[int, bytes]](dict)
+    pages = []
     for fields in records:
         match fields:
             case {"page": bytes(digest), "offset": int(offset), "data": bytes(data)}:

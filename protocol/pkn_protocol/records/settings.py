@@ -12,7 +12,10 @@ from pkn_protocol.records.signing import SigningKey
 from pkn_protocol.values import value_class
 
 UNSET = b""
-TRUST, PETNAME, ADDRESS, CONFIG = "trust", "petname", "address", "config"
+TRUST = "trust"
+PETNAME = "petname"
+ADDRESS = "address"
+CONFIG = "config"
 _AUDIENCE = "private"
 
 

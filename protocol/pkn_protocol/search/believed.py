@@ -45,7 +45,8 @@ def counted_sketch(item: Item) -> bytes | None:
     and address. Only texts and documents have sketches. A document's sketch is never checked, since programs
     extract different words.
     """
-    sketch, payload = item.sketch, item.payload
+    sketch = item.sketch
+    payload = item.payload
     if sketch is None or (payload is not None and not (is_text(payload) or payload.type in DOCUMENT_BY_TYPE)):
         return None
     if payload is not None and payload.size:

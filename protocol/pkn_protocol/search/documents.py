@@ -76,7 +76,8 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
         with suppress(BadSketch):
             text = decode_sketch(trusted_sketch)
     if text is not None:
-        classes, length = dict(text.classes), text.length
+        classes = dict(text.classes)
+        length = text.length
     extra_stems = tag_stems(item)
     if not classes:
         lang = analysed_as(item)
@@ -166,7 +167,8 @@ def _name_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) 
     """Return the bonus for matches in an item's name."""
     if query.stems.isdisjoint(names):
         return 0.0
-    weights, positions = statistics.weights(), naming_terms(query.terms)
+    weights = statistics.weights()
+    positions = naming_terms(query.terms)
     terms = [query.terms[position] for position in positions]
     name_roles = [best_name(term.stems, names) for term in terms]
     # A word in a script without spaces has several terms. All must match, as one bigram says little.
@@ -225,7 +227,8 @@ def full_text_scores(
     }
     scores = []
     for (vector, names), row, title_terms in zip(texts, rows, title_terms_by_text, strict=True):
-        length, heading_counts = length_of_code(length_code(max(vector.length, 1))), row[term_count:]
+        length = length_of_code(length_code(max(vector.length, 1)))
+        heading_counts = row[term_count:]
         for column in title_terms:
             heading_counts[column] = max(heading_counts[column], best_heading_counts[column])
         heading_score = (
@@ -241,7 +244,8 @@ def full_text_scores(
 
 def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
     """Return the count of each query term in a text, followed by the count of each in its headings."""
-    row, counts = [0] * (2 * len(query.terms)), vector.counts(query.keys)
+    row = [0] * (2 * len(query.terms))
+    counts = vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):
         count = counts[key] or 1
         for column in query.columns_by_key[key]:

@@ -156,7 +156,8 @@ def lines_of(
     if len(lines) > limit and bundle_above is not None:
         lines = _bundle_pieces(pieces, 1)
     lines.sort(key=lambda line: line.first)
-    shown_lines, waiting_lines = lines[:limit], lines[limit:]
+    shown_lines = lines[:limit]
+    waiting_lines = lines[limit:]
     last_seq = max(map(_GET_SEQ, pieces))
     upto = waiting_lines[0].first - 1 if waiting_lines else last_seq
     shown_lines.sort(key=_line_sort_key)
@@ -179,7 +180,9 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
     """Group the pieces of news that may be bundled into one line."""
     groups: dict[BundleKey, list[NewsPiece]] = defaultdict(list)
     # An enum's members are slow to look up.
-    match, feed, published = Reason.MATCH, Reason.FEED, Reason.PUBLISHED
+    match = Reason.MATCH
+    feed = Reason.FEED
+    published = Reason.PUBLISHED
     for piece in pieces:
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.

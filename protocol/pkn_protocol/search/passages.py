@@ -127,7 +127,8 @@ def _best_window_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
         for (_, end, left_term), (start, _, right_term) in pairwise(hits)
     )
     adjacent_counts = list(accumulate(pairs, initial=0))
-    best_start, best_score = 0, (-1.0, -1)
+    best_start = 0
+    best_score = (-1.0, -1)
     last_hit_by_term: dict[int, int] = {}
     stop = 0
     for index, (start, _, term_number) in enumerate(hits):
@@ -140,7 +141,8 @@ def _best_window_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
             adjacent_counts[stop - 1] - adjacent_counts[index],
         )
         if score > best_score:
-            best_start, best_score = start, score
+            best_start = start
+            best_score = score
         if last_hit_by_term[term_number] == index:
             del last_hit_by_term[term_number]
     return best_start
@@ -174,14 +176,16 @@ def _passage_end(text: str, begin: int, max_end: int) -> int:
 
 def _merge_marks(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
     """Merge overlapping marks, such as bigrams."""
-    begin, end = -1, -1
+    begin = -1
+    end = -1
     for start, stop in marks:
         if start < end:
             end = max(end, stop)
             continue
         if end > 0:
             yield begin, end
-        begin, end = start, stop
+        begin = start
+        end = stop
     if end > 0:
         yield begin, end
 

@@ -102,7 +102,8 @@ class Patience:
         """Record how long a peer took to answer. Only one-part answers update the expected time."""
         if asked.parts:
             return
-        duration, peer = now - asked.since, asked.candidate
+        duration = now - asked.since
+        peer = asked.candidate
         is_late = now > self.overdue_at(asked)
         if peer.confirms:
             self.slow[peer.device] = is_late and (self.may_confirm(peer) or duration > SLOW_TO_CONFIRM_MS)

@@ -37,7 +37,8 @@ def _contains_phrases(text: str, phrases: Phrases, *, require_all: bool) -> bool
             return True
         return _match_tokenised(text, phrases, all if require_all else any)
     # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
-    letters, combine = _to_ascii(text), all if require_all else any
+    letters = _to_ascii(text)
+    combine = all if require_all else any
     if not combine(_may_contain(letters, phrase) for phrase in phrases):
         return False
     # Most other texts have the phrase letter for letter, so it is enough to tokenise that line.

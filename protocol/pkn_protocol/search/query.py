@@ -355,7 +355,8 @@ def _clip_word(word: str) -> str:
 
 def _split_query(text: str) -> Iterator[tuple[str, bool, bool]]:
     """Yield (words, is quoted, is excluded) in order."""
-    text, position = straighten_quotes(text), 0
+    text = straighten_quotes(text)
+    position = 0
     while position < len(text):
         if text[position].isspace():
             position += 1

@@ -141,7 +141,8 @@ def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights:
     `distance` and `weight` are the supplier's. If the reader has lowered the factor for strangers, that
     factor still applies.
     """
-    stranger_factor, author_distance = weights.distance[None], max(distance, 1) + 1
+    stranger_factor = weights.distance[None]
+    author_distance = max(distance, 1) + 1
     is_lowered = stranger_factor < DEFAULT_WEIGHTS.distance[None]
     factor = (
         stranger_factor
@@ -165,7 +166,8 @@ def claims_much(record: Record) -> bool:
 
 def _rating_factor(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
     """Return the factor for ratings, from their weighted mean with one extra neutral rating of weight 1."""
-    weighted_sum, total_weight = 0.0, 1.0
+    weighted_sum = 0.0
+    total_weight = 1.0
     for weight, rating in ratings:
         weighted_sum += weight * (rating - _NEUTRAL_RATING) / (_BEST_RATING - _NEUTRAL_RATING)
         total_weight += weight

@@ -85,7 +85,9 @@ def _alphabet(word: str) -> str:
 
 def _single_edits(word: str, letters: str) -> Iterator[str]:
     for position in range(len(word)):
-        before, char, after = word[:position], word[position], word[position + 1 :]
+        before = word[:position]
+        char = word[position]
+        after = word[position + 1 :]
         yield before + after
         if after:
             yield before + after[0] + char + after[1:]
@@ -97,7 +99,8 @@ def _single_edits(word: str, letters: str) -> Iterator[str]:
 
 
 def _differ_only_in_ending(first: str, second: str) -> bool:
-    first, second = without_accents(first), without_accents(second)
+    first = without_accents(first)
+    second = without_accents(second)
     prefix_length = 0
     for left, right in zip(first, second, strict=False):
         if left != right:

@@ -113,10 +113,12 @@ class Variants:
         return None
 
     def _compare_records(self, shown: Record, other: Record) -> Likeness | None:
-        shown_item, other_item = shown.body, other.body
+        shown_item = shown.body
+        other_item = other.body
         if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
             return None
-        shown_address, other_address = address_of(shown), address_of(other)
+        shown_address = address_of(shown)
+        other_address = address_of(other)
         if shown_address is not None and other_address is not None:
             if shown_address != other_address:
                 return None
@@ -129,7 +131,8 @@ class Variants:
             and shown_item.payload.cid == other_item.payload.cid
         ):
             return Likeness.SAME
-        shown_classes, other_classes = self._stem_classes(shown), self._stem_classes(other)
+        shown_classes = self._stem_classes(shown)
+        other_classes = self._stem_classes(other)
         are_long = min(len(shown_classes), len(other_classes)) >= MIN_COMPARED_STEMS
         if (
             shown_classes
@@ -173,7 +176,8 @@ def _are_separate_questions(shown: Record, other: Record) -> bool:
 
 def _compare_team_pages(shown: Record, other: Record) -> Likeness | None:
     """Compare two team pages, which are variants only if they are the same text or the same item."""
-    shown_item, other_item = shown.body, other.body
+    shown_item = shown.body
+    other_item = other.body
     if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
         return None
     if (
@@ -249,7 +253,8 @@ def outdated(records: Collection[Record], near: Collection[AuthorId], held: Coll
             )
     newest: dict[tuple[Cid, AuthorId], tuple[int, Cid]] = {}
     for record in records:
-        key, order = (record.item_id, record.author), (record.time, record.id)
+        key = (record.item_id, record.author)
+        order = (record.time, record.id)
         newest[key] = max(order, newest.get(key, order))
     outdated_ids |= {
         record.id
@@ -303,7 +308,8 @@ class _SketchTable:
 
     def find_similar(self, index: int) -> list[int]:
         """Return the later matches with a similarity of at least `NEAR`, plus a few false positives."""
-        weight, start = float(self._weights[index]), index + 1
+        weight = float(self._weights[index])
+        start = index + 1
         if not weight:
             return []
         common = np.minimum(self._rows[start:], self._rows[index]).sum(1, np.uint16)

@@ -34,7 +34,8 @@ def best_window(
     """
     term_numbers = list(map(query.term_index_by_stem.__getitem__, stems))
     present_terms = sorted(set(term_numbers), key=weights.__getitem__)[-_MAX_TERMS:]
-    terms, term_weights = np.array(term_numbers), np.array(weights)
+    terms = np.array(term_numbers)
+    term_weights = np.array(weights)
     next_passages = passage_starts.stems.searchsorted(positions, "right")
     passages = next_passages - 1
     hit_weights = term_weights[terms]

@@ -109,8 +109,10 @@ def check_proof(data: bytes) -> CheckedProof:
     versions = {number: record for number, record in records.items() if "version" in body[number - 1]}
     if not 1 <= len(versions) <= limits.REPLACES:
         raise BadProof(2, "a version is expected here")
-    first, version_ids = next(iter(versions.values())), {version.id for version in versions.values()}
-    texts, marks = list[tuple[CheckedVersion, bytes]](), list[CheckedMark]()
+    first = next(iter(versions.values()))
+    version_ids = {version.id for version in versions.values()}
+    texts = list[tuple[CheckedVersion, bytes]]()
+    marks = list[CheckedMark]()
     for number, record in records.items():
         fields = body[number - 1]
         if "device" in fields:
@@ -126,9 +128,11 @@ def check_proof(data: bytes) -> CheckedProof:
                 raise BadProof(number, "the record is no signature")
             if set(sign_off.base) != version_ids:
                 raise BadProof(number, f"the signature of {sign_off.signer!r} is on another version")
-            key, name = did_key(record.author), _require_text(fields["name"])
+            key = did_key(record.author)
+            name = _require_text(fields["name"])
             marks.append(CheckedMark(sign_off.mark, key, sign_off.signer, name, record.time, sign_off.due))
-    circle, checked_versions = name_in(first.audience or "") or "", tuple(version for version, _ in texts)
+    circle = name_in(first.audience or "") or ""
+    checked_versions = tuple(version for version, _ in texts)
     return CheckedProof(
         CheckedFile(circle, checked_versions, tuple(marks), did_key(seal.exporter), seal.name, seal.time),
         tuple(content for _, content in texts),
@@ -235,7 +239,8 @@ def _check_version(number: int, version: Record, fields: Mapping[str, Any]) -> t
         is_intact = (len(content), build_tree(leaves)[0]) == (item.payload.size, item.payload.cid)
     if not is_intact:
         raise BadProof(number, "the text is not the one that its author signed")
-    digest, author = sha256(content).hexdigest(), did_key(version.author)
+    digest = sha256(content).hexdigest()
+    author = did_key(version.author)
     return CheckedVersion(
         cid_text(version.id), item.title, author, version.time, len(content), digest
     ), content

@@ -101,7 +101,9 @@ class Agreement:
         """Set this side's wanted authors, and return the messages that tell the peer of any change."""
         if self.want_number and wanted == self.wanted and knows_others == self._knows_others:
             return []
-        previous, self.wanted, self._knows_others = self.wanted, wanted, knows_others
+        previous = self.wanted
+        self.wanted = wanted
+        self._knows_others = knows_others
         self._authors_by_hash = {self._pair_key.hash(author): author for author in wanted}
         self._queries.clear()
         self.want_number += 1
@@ -122,7 +124,8 @@ class Agreement:
 
     def hear(self, message: Want) -> bool:
         """Apply the peer's want message, and tell whether its want is complete. Raises ChannelError."""
-        self.peer_want, self._peer_knows_others = changed_by(self.peer_want, message), message.knows_others
+        self.peer_want = changed_by(self.peer_want, message)
+        self._peer_knows_others = message.knows_others
         self._queries.clear()
         return not self.peer_want.partial
 
@@ -162,7 +165,8 @@ class Agreement:
 
     def verify(self, circles: Circles) -> bool:
         """Check the peer's proofs, and tell whether its proven circles changed."""
-        role, transcript = SERVER if self._connection.outbound else CLIENT, self._connection.transcript
+        role = SERVER if self._connection.outbound else CLIENT
+        transcript = self._connection.transcript
         shared_circles = {
             tag: circle for tag, circle in circles.items() if circle.may_include(self._connection.author)
         }
@@ -172,7 +176,8 @@ class Agreement:
             if tag not in self.proven_scopes
             and membership_proof(circle.key, transcript, role) in self._peer_proofs
         }
-        open_before, bare_before = self._open_scopes, self.bare_scopes
+        open_before = self._open_scopes
+        bare_before = self.bare_scopes
         self.proven_scopes |= newly_proven
         self.ended_scopes = frozenset(tag for tag, circle in circles.items() if circle.ended)
         self.bare_scopes = frozenset(

@@ -216,7 +216,8 @@ class Comparisons:
             case _ComparisonJob(comparison), IdsRead(ids):
                 self._compute(job, partial(comparison.machine.own_ids, ids))
             case _ComparisonJob(comparison), Computed(tuple() as effects):
-                comparison.busy, comparison.last_activity = False, now
+                comparison.busy = False
+                comparison.last_activity = now
                 self._apply_effects(comparison, effects, now)
                 while comparison.queued_messages and not comparison.busy and self._is_current(comparison):
                     self._apply_effects(
@@ -312,7 +313,8 @@ class Comparisons:
         if self._start_awaits_root:
             self._start_awaits_root = False
             self._start_comparison(root, now)
-        compare, self._compare_awaiting_root = self._compare_awaiting_root, None
+        compare = self._compare_awaiting_root
+        self._compare_awaiting_root = None
         if compare is not None:
             if compare.at == root.at:
                 self._answer_compare(compare, self._agreement.query(root.at), root, now)

@@ -116,7 +116,8 @@ class Download:
         """Handle a batch's outcome, and tell whether it made the peer's device known."""
         self._arrivals.stored(number)
         self._store_retry_ms = NOT_STORED_MS
-        is_first, self._device_is_stored = not self._device_is_stored, True
+        is_first = not self._device_is_stored
+        self._device_is_stored = True
         for reason, ids in outcome.refused.items():
             # Floor and instant keep these out of comparisons. A refusal would outlast a lowered floor or a
             # corrected clock, and thousands end the connection.

@@ -47,8 +47,12 @@ class KeptRoot:
 
     def forget(self) -> None:
         """Discard the root and any read in progress."""
-        self._total_root, self._odd_roots, self._stale_authors = None, {}, set()
-        self._pending_query, self._buffered_changes, self._buffered_count = None, [], 0
+        self._total_root = None
+        self._odd_roots = {}
+        self._stale_authors = set()
+        self._pending_query = None
+        self._buffered_changes = []
+        self._buffered_count = 0
 
     def ask(self, everything: RowsQuery) -> RowsQuery:
         """Begin a read, and return the part of the query `everything` that is needed to know the root."""
@@ -63,7 +67,9 @@ class KeptRoot:
         else:
             self.forget()
             self._full_query = everything
-        self._pending_query, self._buffered_changes, self._buffered_count = query, [], 0
+        self._pending_query = query
+        self._buffered_changes = []
+        self._buffered_count = 0
         return query
 
     def read(self, query: RowsQuery, roots: RootsRead) -> ConnectionRoot | None:
@@ -73,11 +79,11 @@ class KeptRoot:
         """
         if query is not self._pending_query:
             return None
-        buffered, can_cache = (
-            self._buffered_changes,
-            roots.version is not None and self._buffered_count <= MAX_BUFFERED_CHANGES,
-        )
-        self._pending_query, self._buffered_changes, self._buffered_count = None, [], 0
+        buffered = self._buffered_changes
+        can_cache = roots.version is not None and self._buffered_count <= MAX_BUFFERED_CHANGES
+        self._pending_query = None
+        self._buffered_changes = []
+        self._buffered_count = 0
         if self._total_root is None:
             total_root = ConnectionRoot(query.at)
             for part in (roots.even, *roots.odd.values()):

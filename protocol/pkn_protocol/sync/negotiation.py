@@ -51,7 +51,8 @@ class Shared:
 
     def knows_other_people(self, author: AuthorId, wanted: Wanted) -> bool:
         """Tell whether `wanted` omits friends or colleagues of the user. Always False for a stranger."""
-        horizon, teams = self.horizon, [circle for circle in self.circles.values() if circle.open]
+        horizon = self.horizon
+        teams = [circle for circle in self.circles.values() if circle.open]
         people = {team.owner for team in teams}.union(*{team.members or frozenset() for team in teams})
         if author not in horizon.distances:
             if author not in people:

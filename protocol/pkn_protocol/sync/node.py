@@ -218,7 +218,8 @@ class SyncNode:
         if session.ready and not session.has_joined and not session.closed:
             session.has_joined = True
             self._apply_spreads(self._spreading.joined(session.conn, session.meeting, now), now)
-        pushes, session.new_pushes = session.new_pushes, []
+        pushes = session.new_pushes
+        session.new_pushes = []
         for author, push in pushes:
             spreads = self._spreading.pushed(session.conn, author, push.blocks, push.hops, now)
             self._apply_spreads(spreads, now)
@@ -227,7 +228,8 @@ class SyncNode:
         """Report a stored batch to all sessions and the broadcast."""
         session = self._sessions.get(conn)
         arrival_mode = ArrivalMode.FETCHED if session is None else session.how(number)
-        distances, circles = self._shared.horizon.distances, self._shared.circles
+        distances = self._shared.horizon.distances
+        circles = self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
         # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
         relayed = [

@@ -38,5 +38,6 @@ class Outbox:
 
     def take(self) -> list[Effect]:
         """Remove and return all queued effects."""
-        effects, self._effects = self._effects, []
+        effects = self._effects
+        self._effects = []
         return effects

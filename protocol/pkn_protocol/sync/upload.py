@@ -105,7 +105,8 @@ def in_parts(blocks: Sequence[bytes]) -> Iterable[tuple[bytes, ...]]:
     for block in blocks:
         if part and (size + len(block) > m.MAX_RECORD_BYTES or len(part) >= m.MAX_FETCHED_RECORDS):
             yield tuple(part)
-            part, size = [], 0
+            part = []
+            size = 0
         part.append(block)
         size += len(block)
     if part:

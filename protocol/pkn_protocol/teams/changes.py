@@ -228,7 +228,8 @@ def read_change(record: Record) -> Change:
     if len(record.block) > CHANGE_BYTES:
         raise BadField(f"{len(record.block)} bytes; a change has at most {CHANGE_BYTES}")
     fields = Fields(record.extra)
-    seat, act = fields.optional_record("seat"), _read_act(fields)
+    seat = fields.optional_record("seat")
+    act = _read_act(fields)
     if seat is None:
         is_founding = isinstance(act, Add) and act.admin and act.person == record.author
         is_entitled = (isinstance(act, Add) and act.continues) or named_circle(record.author, name) == circle

@@ -90,7 +90,8 @@ def find_removed_inviter(log: ChangeLog, person: AuthorId) -> AuthorId | None:
 
 def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
     """Find the authors of a person's latest removals. There are none if the person asked to leave."""
-    removals, seats = log.removals(person), log.all_seats(person)
+    removals = log.removals(person)
+    seats = log.all_seats(person)
     superseded_ids = {
         removal.id for removal, _ in removals for seat, _ in seats if log.knows(seat.id, removal.id)
     }
@@ -102,7 +103,8 @@ def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
 
 def is_disputed(log: ChangeLog, removal: Change) -> bool:
     """Tell whether a removal's author was removed too, by somebody who did not know of this removal."""
-    act, seat = removal.act, removal.seat
+    act = removal.act
+    seat = removal.seat
     if not isinstance(act, Remove) or act.quit or act.asked or seat is None:
         return False
     return log.is_void(seat) or any(
@@ -196,7 +198,8 @@ def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId)
     stale_seats: set[Cid] = set()
     for seat, add in merged_log.acts(Add):
         if seat.id in stored_log:
-            is_void, has_ended = stored_log.is_void(seat.id), stored_log.has_ended(seat.id)
+            is_void = stored_log.is_void(seat.id)
+            has_ended = stored_log.has_ended(seat.id)
         else:
             is_void = seat.seat in dead_seats or (seat.author, seat.by) in finally_lost_devices
             has_ended = any(

@@ -138,9 +138,11 @@ class ChangeLog:
         seats = sorted(self.seats(author), key=lambda seat: not seat[1].admin)
         if self.changes and not seats:
             raise NotEntitled("the author is no member")
-        log, seat = self, seats[0][0].id if seats else None
+        log = self
+        seat = seats[0][0].id if seats else None
         while True:
-            is_last, parents = len(log.heads) <= REPLACES, sorted(log.heads)
+            is_last = len(log.heads) <= REPLACES
+            parents = sorted(log.heads)
             if seat is not None and not is_last:
                 parents = list(dict.fromkeys([seat, *parents]))[:REPLACES]
             change = sign_change(
@@ -228,7 +230,8 @@ class ChangeLog:
 
     def entitles(self, seat: Cid, key: Cid) -> bool:
         """Tell whether a seat, as long as it is live, gives its person the right to a key."""
-        add, act = self[seat].act, self[key].act
+        add = self[seat].act
+        act = self[key].act
         if not isinstance(add, Add):
             return False
         if isinstance(act, OldEpoch):
@@ -287,7 +290,8 @@ class ChangeLog:
         return mask
 
     def _append(self, change: Change) -> bool:
-        place, ancestors = len(self.changes), self._ancestor_mask(change.parents)
+        place = len(self.changes)
+        ancestors = self._ancestor_mask(change.parents)
         if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, ancestors):
             return False
         self.changes.append(change)
@@ -314,7 +318,8 @@ class ChangeLog:
             return False
         if change.seat is None:
             return root_begun_by(change) == self.root
-        seat, act = self._places.get(change.seat), change.act
+        seat = self._places.get(change.seat)
+        act = change.act
         if seat is None or not (self._seats.get(change.author, 0) & ancestors) >> seat & 1:
             return False
         if self._removals.get(change.author, 0) & ancestors & ~self._knows[seat]:

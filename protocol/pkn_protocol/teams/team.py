@@ -162,7 +162,8 @@ class Team:
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
         """The former non-admins whom release 0.3 lets come back, and whether each had the history."""
-        log, former_non_admins = self.log, self.former - self.removers
+        log = self.log
+        former_non_admins = self.former - self.removers
         return {
             act.person: act.past
             for change, act in self._person_acts

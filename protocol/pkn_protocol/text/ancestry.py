@@ -128,13 +128,17 @@ def run_merge(
         TooDifferent: comparing them would take too long.
     """
     (first, _), *others = plan
-    text, merged_versions, conflicts, is_based = text_of(first) or "", [first], 0, True
+    text = text_of(first) or ""
+    merged_versions = [first]
+    conflicts = 0
+    is_based = True
     for version, base_plan in others:
         base = _base_text(base_plan, text_of)
         is_based = is_based and base is not None
         names = (", ".join(filter(None, map(name, merged_versions))), name(version))
         merged = merge_texts(base, text, text_of(version) or "", names)
-        text, conflicts = merged.text, conflicts + merged.conflicts
+        text = merged.text
+        conflicts = conflicts + merged.conflicts
         merged_versions.append(version)
     return MergedVersions(MergedText(text, conflicts), is_based)
 

@@ -97,7 +97,8 @@ def _parse_query_token(token: str) -> Iterator[AskedWord]:
         return
     pieces = list(read_pieces(normal))
     compound_forms = tuple(compounds(normal)) if len(pieces) > 1 else ()
-    capitalised_names, named_stop_words = tuple(cased_names(token)), stop_word_names(token)
+    capitalised_names = tuple(cased_names(token))
+    named_stop_words = stop_word_names(token)
     for piece in pieces:
         word = _truncated_word(piece)
         if piece.kind is PieceKind.NAME:

@@ -9,7 +9,9 @@ from hashlib import blake2b
 
 from pkn_protocol.values import value_class
 
-BEGIN_MARKER, MIDDLE_MARKER, END_MARKER = "<" * 7, "=" * 7, ">" * 7
+BEGIN_MARKER = "<" * 7
+MIDDLE_MARKER = "=" * 7
+END_MARKER = ">" * 7
 MAX_WORDINGS = 16
 """Limit on the wordings of one conflict, and on the nesting of conflicts. No merge has more versions."""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
@@ -90,7 +92,8 @@ def _find_separators(bare_lines: Sequence[str]) -> set[int]:
 
     Underlines of headings and the markers of quoted conflicts look the same.
     """
-    separators, is_quoted = set[int](), False
+    separators = set[int]()
+    is_quoted = False
     open_blocks: list[dict[int, bool]] = []
     for number, bare_line in enumerate(bare_lines):
         if bare_line == BEGIN_MARKER:

@@ -30,7 +30,8 @@ def with_left_out(whole: str, cutting: str) -> str:
     merged: list[_Line] = []
     matcher = LineMatcher(None, [line.text for line in before], [line.text for line in after])
     for tag, a_from, a_to, b_from, b_to in matcher.get_opcodes():
-        old, new = before[a_from:a_to], after[b_from:b_to]
+        old = before[a_from:a_to]
+        new = after[b_from:b_to]
         merged += old if tag == "equal" else _apply_rewordings(old, new)
     lines: list[str] = []
     gap = 0

@@ -27,15 +27,14 @@ def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[st
     Raises:
         TooDifferent: comparing the sequences would take too long.
     """
-    in_one, in_other = _unchanged_positions(base, one), _unchanged_positions(base, other)
+    in_one = _unchanged_positions(base, one)
+    in_other = _unchanged_positions(base, other)
     stable = [(index, in_one[index], in_other[index]) for index in in_one if index in in_other]
     base_from = one_from = other_from = 0
     for base_to, one_to, other_to in (*stable, (len(base), len(one), len(other))):
-        base_chunk, one_chunk, other_chunk = (
-            base[base_from:base_to],
-            one[one_from:one_to],
-            other[other_from:other_to],
-        )
+        base_chunk = base[base_from:base_to]
+        one_chunk = one[one_from:one_to]
+        other_chunk = other[other_from:other_to]
         if other_chunk in (base_chunk, one_chunk):
             yield one_chunk
         elif one_chunk == base_chunk:
@@ -43,12 +42,15 @@ def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[st
         else:
             yield Conflict(base_chunk, one_chunk, other_chunk)
         yield base[base_to : base_to + 1]
-        base_from, one_from, other_from = base_to + 1, one_to + 1, other_to + 1
+        base_from = base_to + 1
+        one_from = one_to + 1
+        other_from = other_to + 1
 
 
 def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
     """Split a conflict at the elements that both sides share: these need no decision."""
-    left, right = conflict.one, conflict.other
+    left = conflict.one
+    right = conflict.other
     for tag, left_from, left_to, right_from, right_to in LineMatcher(None, left, right).get_opcodes():
         chunk = left[left_from:left_to]
         yield chunk if tag == "equal" else Conflict([], chunk, right[right_from:right_to])

@@ -142,7 +142,8 @@ def _decode_utf16_without_bom(data: bytes) -> tuple[str, str] | None:
     """Decode UTF-16 that has no byte order mark. Return the text and a message for the user, or None."""
     head = data[:_SAMPLE_BYTES]
     # The high bytes of spaces, line ends and Latin letters are zero.
-    even_zeros, odd_zeros = head[::2].count(0), head[1::2].count(0)
+    even_zeros = head[::2].count(0)
+    odd_zeros = head[1::2].count(0)
     if min(even_zeros, odd_zeros) or (
         _PRINTABLE.fullmatch(head) and max(even_zeros, odd_zeros) < len(head) // 2 * _MIN_ZERO_SHARE
     ):

@@ -37,11 +37,16 @@ _SETEXT_HEADING_START = re.compile(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^
 
 def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
     """Yield the start, the end and the text of each heading outside fenced code."""
-    front_matter, padded_text = _FRONT_MATTER.match(text), f"\n{text}"
+    front_matter = _FRONT_MATTER.match(text)
+    padded_text = f"\n{text}"
     position = front_matter.end() if front_matter else 0
-    list_items, list_item = _LIST_ITEM.finditer(padded_text), None
+    list_items = _LIST_ITEM.finditer(padded_text)
+    list_item = None
     while line := _HEADING_OR_FENCE.search(padded_text, position):
-        start, end, heading, position = line.start(), line.end() - 1, line["words"], line.end()
+        start = line.start()
+        end = line.end() - 1
+        heading = line["words"]
+        position = line.end()
         if line["fence"]:
             while (
                 line["margin"]

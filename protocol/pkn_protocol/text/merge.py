@@ -48,7 +48,8 @@ def merge_texts(
         # A line must never vanish for this.
         parts = retried_parts if duplicated <= set(_conflict_free_lines(retried_parts)) else parts
     lines: list[str] = []
-    begin, end = f"{BEGIN_MARKER} {names[0]}".rstrip(), f"{END_MARKER} {names[1]}".rstrip()
+    begin = f"{BEGIN_MARKER} {names[0]}".rstrip()
+    end = f"{END_MARKER} {names[1]}".rstrip()
     for part in parts:
         lines += [begin, *part.one, MIDDLE_MARKER, *part.other, end] if isinstance(part, Conflict) else part
     return MergedText("\n".join(lines), sum(isinstance(part, Conflict) for part in parts))
@@ -104,7 +105,8 @@ def merge_tags(base: Sequence[str], versions: Sequence[Sequence[str]]) -> tuple[
 
 
 def _merge_chunks(base: str | None, left: str, right: str) -> Iterator[Sequence[str] | Conflict]:
-    left_lines, right_lines = lines_of(left), lines_of(right)
+    left_lines = lines_of(left)
+    right_lines = lines_of(right)
     if left_lines == right_lines:
         yield left_lines
         return

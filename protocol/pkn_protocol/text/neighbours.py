@@ -35,7 +35,8 @@ def merge_neighbours(conflict: Conflict) -> list[str] | None:
         if begin < position or (begin == position and any(map(str.strip, set(previous_lines) & set(lines)))):
             return None
         merged += conflict.base[position:begin] + lines
-        position, previous_lines = end, lines
+        position = end
+        previous_lines = lines
     return merged + conflict.base[position:]
 
 
@@ -50,7 +51,8 @@ def _line_changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, 
 
 def _join_insertions(left: list[str], right: list[str]) -> list[str]:
     """Join two insertions at the same position. A list item or table row that both have appears once."""
-    left_entries, right_entries = _split_entries(left), _split_entries(right)
+    left_entries = _split_entries(left)
+    right_entries = _split_entries(right)
     if not left_entries or not right_entries:
         left_text, right_text = ("\n".join(["", *lines, ""]) for lines in (left, right))
         return left if right_text in left_text else right if left_text in right_text else left + right
@@ -76,7 +78,8 @@ def _split_entries(lines: list[str]) -> list[str] | None:
             entries[-1].append(line)
         elif _ENTRY_START.match(line):
             entries.append([*leading_blanks, line])
-            leading_blanks, depth = [], indent
+            leading_blanks = []
+            depth = indent
         else:
             return None
     return ["\n".join(entry) for entry in entries]

@@ -20,7 +20,8 @@ from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
 
-_MIN_PASSAGE_CHARS, _SOFT_MAX_PASSAGE_CHARS = 140, 400
+_MIN_PASSAGE_CHARS = 140
+_SOFT_MAX_PASSAGE_CHARS = 400
 _PASSAGE_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
 """The end of a sentence, a paragraph, a list item or a row."""
 _SPACE = re.compile(r"\s+")
@@ -63,7 +64,8 @@ class PassageIndex(NamedTuple):
     def find(self, hashes: bytes, starts: PassageStarts) -> Iterator[tuple[int, int]]:
         """Yield the first and the last passage of each occurrence of a sequence of word hashes."""
         for word_starts in (starts.words, starts.source_words):
-            position, end = HASH_BYTES * word_starts.item(0), HASH_BYTES * word_starts.item(-1)
+            position = HASH_BYTES * word_starts.item(0)
+            end = HASH_BYTES * word_starts.item(-1)
             while (position := self.words.find(hashes, position, end)) >= 0:
                 if position % HASH_BYTES == 0:
                     edges = position // HASH_BYTES, (position + len(hashes)) // HASH_BYTES - 1
@@ -101,9 +103,15 @@ def index_passages(
     """
     begin = len(text) - len(without_title_heading(text, title))
     token_offset = len(title.split()) + len(text[:begin].split())
-    stem_offset, word_offset = sum(stems.sizes[:token_offset]), 0
-    rows, rendered_hashes, source_hashes, headings, rendered_tokens = [], [], [], [], []
-    all_stems, sizes = stems.whole[:stem_offset], stems.sizes.copy()
+    stem_offset = sum(stems.sizes[:token_offset])
+    word_offset = 0
+    rows = []
+    rendered_hashes = []
+    source_hashes = []
+    headings = []
+    rendered_tokens = []
+    all_stems = stems.whole[:stem_offset]
+    sizes = stems.sizes.copy()
     heading_counts = Counter([title.lower()] if begin else [])
     for start, end, heading in _split_passages(text, begin, is_markdown=strip_markup is not None):
         passage = text[start:end]
@@ -132,11 +140,9 @@ def index_passages(
             )
         )
         all_stems += passage_stems
-        token_offset, stem_offset, word_offset = (
-            token_offset + token_count,
-            stem_offset + stem_count,
-            word_offset + len(rendered_hashes[-1]) // HASH_BYTES,
-        )
+        token_offset = token_offset + token_count
+        stem_offset = stem_offset + stem_count
+        word_offset = word_offset + len(rendered_hashes[-1]) // HASH_BYTES
     rows.append((len(text), token_offset, len(all_stems), word_offset, 0))
     source_hashes = _keep_differing_hashes(source_hashes, rendered_hashes)
     source_starts = list(
@@ -161,7 +167,8 @@ def _rendered_only_tokens(plain: str, source: str) -> str:
     """Return the tokens that a rendered passage has and its source does not, joined by spaces."""
     if not plain.isascii():
         # A Chinese paragraph is one token, and reading it again is costly.
-        plain, source = _CLAUSE_END.sub(" ", plain), _CLAUSE_END.sub(" ", source)
+        plain = _CLAUSE_END.sub(" ", plain)
+        source = _CLAUSE_END.sub(" ", source)
     if new_tokens := set(plain.split()).difference(source.split()):
         # Most new tokens have only lost the markup around them.
         bare_tokens = source.replace("`", " ").replace("*", " ").replace("[", " ").replace("]", " ").split()
@@ -199,7 +206,8 @@ def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[
         (len(text), len(text), ""),
     ):
         while position < start:
-            min_end, max_end = position + _MIN_PASSAGE_CHARS, min(start, position + _SOFT_MAX_PASSAGE_CHARS)
+            min_end = position + _MIN_PASSAGE_CHARS
+            max_end = min(start, position + _SOFT_MAX_PASSAGE_CHARS)
             cut = _PASSAGE_END.search(text, min_end, max_end) or _SPACE.search(text, max_end, start)
             if cut and is_markdown:
                 cut = _REST_OF_MARKUP.match(text, cut.end(), start) or cut

@@ -73,7 +73,8 @@ class QuotableText:
         """Find words that a user typed or selected. Keep the occurrences that fit the context best."""
         spans = self._find_exact(Quote(selection, before, after))
         if before or after:
-            before, after = remove_whitespace(before), remove_whitespace(after)
+            before = remove_whitespace(before)
+            after = remove_whitespace(after)
             scores = [self._context_score(span, before, after) for span in spans]
             best = max(scores, default=0)
             return [span for span, score in zip(spans, scores, strict=True) if score == best]
@@ -112,7 +113,9 @@ class QuotableText:
 
     def _find_unchanged(self, quote: Quote) -> Span | None:
         overlaps = self._find_in_similar_sentences(quote)
-        spans, before, after = list(overlaps), remove_whitespace(quote.before), remove_whitespace(quote.after)
+        spans = list(overlaps)
+        before = remove_whitespace(quote.before)
+        after = remove_whitespace(quote.after)
         scores = [
             (self._context_score(span, before, ""), self._context_score(span, "", after)) for span in spans
         ]
@@ -166,7 +169,8 @@ class QuotableText:
         has_words = any(map(str.isalnum, quote.exact))
         if not has_words or (quote.twins is not None and quote.twins.likeness > _MIN_DISTINCTIVE_BYTES):
             return None
-        quote_words, spans = Counter(_sentence_words(quote)), self._find_exact(quote)
+        quote_words = Counter(_sentence_words(quote))
+        spans = self._find_exact(quote)
         # Lines may be added around words that occur nowhere else, and whose sentence has lost nothing.
         is_single = quote.twins is None and len(spans) == 1 and quote_words.total() > 1
         intact = spans[0] if is_single and quote_words <= Counter(self._sentence_at(spans[0])) else None
@@ -188,7 +192,8 @@ class QuotableText:
 
     def _candidate_windows(self, quote: Quote) -> Iterator[Span]:
         """Yield the regions of the text around those pieces of a quote's context that occur only once."""
-        radius, windows = 2 * len(quote.before + quote.exact + quote.after), list[Span]()
+        radius = 2 * len(quote.before + quote.exact + quote.after)
+        windows = list[Span]()
         for side in (remove_whitespace(quote.before), remove_whitespace(quote.after)):
             for start in range(0, len(side) - _ANCHOR_CHARS + 1, _ANCHOR_CHARS):
                 offsets = _find_offsets(self._compact_text, side[start : start + _ANCHOR_CHARS], 2)
@@ -205,10 +210,8 @@ class QuotableText:
 
     def _align_in_window(self, quote: Quote, window: Span, intact: Span | None) -> Span | None:
         """Align a quote and its context with the words in a window. Return its span if enough matches."""
-        old_text, new_tokens = (
-            quote.before + quote.exact + quote.after,
-            list(_TOKEN.finditer(self.text, *window)),
-        )
+        old_text = quote.before + quote.exact + quote.after
+        new_tokens = list(_TOKEN.finditer(self.text, *window))
         old_tokens = list(_TOKEN.finditer(old_text))
         matcher = SequenceMatcher(
             None, [token[0] for token in old_tokens], [token[0] for token in new_tokens], autojunk=False
@@ -248,10 +251,8 @@ class QuotableText:
         """Find a quote's exact words. Very common words count only together with their nearest context."""
         words = remove_whitespace(quote.exact)
         if len(offsets := _find_offsets(self._compact_text, words)) == _MAX_OCCURRENCES:
-            before, after = (
-                remove_whitespace(quote.before)[-_ANCHOR_CHARS:],
-                remove_whitespace(quote.after)[:_ANCHOR_CHARS],
-            )
+            before = remove_whitespace(quote.before)[-_ANCHOR_CHARS:]
+            after = remove_whitespace(quote.after)[:_ANCHOR_CHARS]
             offsets = [
                 offset + len(before) for offset in _find_offsets(self._compact_text, before + words + after)
             ]
@@ -290,7 +291,8 @@ class QuotableText:
 
 
 def _find_offsets(text: str, pattern: str, limit: int = _MAX_OCCURRENCES) -> list[int]:
-    offsets, offset = list[int](), -1
+    offsets = list[int]()
+    offset = -1
     while pattern and len(offsets) < limit and (offset := text.find(pattern, offset + 1)) >= 0:
         offsets.append(offset)
     return offsets
@@ -301,10 +303,8 @@ def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: in
 
     It is number `index` of `count` occurrences. `scores` has the matching bytes before and after it.
     """
-    sizes, twins = (
-        (_utf8_size(remove_whitespace(quote.before)), _utf8_size(remove_whitespace(quote.after))),
-        quote.twins,
-    )
+    sizes = (_utf8_size(remove_whitespace(quote.before)), _utf8_size(remove_whitespace(quote.after)))
+    twins = quote.twins
     min_score = min(_MIN_DISTINCTIVE_BYTES - _utf8_size(remove_whitespace(quote.exact)), sum(sizes))
     if twins is None:
         return sum(scores) >= min_score
@@ -328,7 +328,8 @@ def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: in
 
 def _sentence_context(quote: Quote) -> tuple[str, str]:
     """Cut a quote's context down to the parts that belong to its sentences."""
-    full_text, end = quote.before + quote.exact + quote.after, len(quote.before + quote.exact)
+    full_text = quote.before + quote.exact + quote.after
+    end = len(quote.before + quote.exact)
     ends = [match.start() for match in _SENTENCE_END.finditer(full_text)]
     first = max((offset for offset in ends if offset <= len(quote.before)), default=0)
     return quote.before[first:], full_text[

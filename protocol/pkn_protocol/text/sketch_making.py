@@ -37,7 +37,8 @@ def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
     for stems in texts:
         if batch and size + len(stems) > MAX_BATCH_STEMS:
             sketches += _make_batch(batch)
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(stems)
         size += len(stems)
     return sketches + _make_batch(batch)
@@ -50,7 +51,8 @@ def _make_batch(texts: Sequence[Sequence[int]]) -> list[bytes]:
     keys = np.fromiter(chain.from_iterable(texts), dtype=np.int64, count=int(lengths.sum()))
     keys |= np.repeat(np.arange(len(texts), dtype=np.int64) << STEM_BITS, lengths)
     unique_keys, counts = np.unique(keys, return_counts=True)
-    text_indexes, stems = unique_keys >> STEM_BITS, unique_keys & ((1 << STEM_BITS) - 1)
+    text_indexes = unique_keys >> STEM_BITS
+    stems = unique_keys & ((1 << STEM_BITS) - 1)
     sizes = np.bincount(text_indexes, minlength=len(texts))
     classes = _CLASS_OF_COUNT[np.minimum(counts, len(_CLASS_OF_COUNT) - 1)]
     packed = _encode_entries(text_indexes, stems, classes, sizes)
@@ -78,13 +80,15 @@ def _encode_entries(
     gaps = np.empty_like(stems)
     gaps[0] = stems[0]
     gaps[1:] = np.where(text_indexes[1:] == text_indexes[:-1], np.diff(stems) - 1, stems[1:])
-    quotients, width = gaps >> rice, rice + CLASS_BITS
+    quotients = gaps >> rice
+    width = rice + CLASS_BITS
     bits = quotients + 1 + width
     needs_fallback = (sizes > MAX_STEMS) | (
         np.bincount(text_indexes, bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0
     )
     fits = ~needs_fallback[text_indexes]
-    quotients, bits = np.where(fits, quotients, 0), np.where(fits, bits, 0)
+    quotients = np.where(fits, quotients, 0)
+    bits = np.where(fits, bits, 0)
     # The quotient in unary ones, a zero, the gap's remainder, and the frequency class.
     entry = ((1 << quotients) - 1) << width + 1 | (gaps & (1 << rice) - 1) << CLASS_BITS | classes
     # Where each text begins, in bytes, and each entry, in bits.

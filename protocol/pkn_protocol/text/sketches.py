@@ -70,7 +70,8 @@ class Sketches:
         """Return the sketches one by one, and None for the invalid ones."""
         entries = self.entries
         order = entries.owners.argsort(kind="stable")
-        stems, classes = entries.stems[order].tolist(), entries.classes[order].tolist()
+        stems = entries.stems[order].tolist()
+        classes = entries.classes[order].tolist()
         bounds = entries.owners[order].searchsorted(np.arange(len(self.lengths) + 1)).tolist()
         return [
             None

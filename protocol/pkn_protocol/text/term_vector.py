@@ -21,7 +21,8 @@ from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
 _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
-_UINT32, _UINT16 = np.dtype("<u4"), np.dtype("<u2")
+_UINT32 = np.dtype("<u4")
+_UINT16 = np.dtype("<u2")
 
 
 class TermVector(NamedTuple):
@@ -57,7 +58,8 @@ class TermVector(NamedTuple):
         self, target_stems: frozenset[int], start: int = 0, end: int | None = None
     ) -> tuple[NDArray[np.intp], list[int]]:
         """Return the positions from `start` to `end` with one of `target_stems`, and the stems there."""
-        packed, count = self.stems + b"\0", len(self.stems) // _STEM_BYTES
+        packed = self.stems + b"\0"
+        count = len(self.stems) // _STEM_BYTES
         low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
         positions = _lookup_table(target_stems).take(low_bits[start:end]).nonzero()[0] + start
         stems = (np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK).tolist()

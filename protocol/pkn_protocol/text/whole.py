@@ -93,7 +93,8 @@ def read_stems(text: str, lang: str) -> TextStems:
 def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
     """List the tokens whose `whole_stems` include one of `wanted`. Tokens must have no white space."""
     analyser = _IndexAnalyser(read_as(lang))
-    get_cached, has_no_match = analyser.cache.get, wanted.isdisjoint
+    get_cached = analyser.cache.get
+    has_no_match = wanted.isdisjoint
     return [token for token in tokens if not has_no_match((get_cached(token) or analyser.stems_of(token))[1])]
 
 

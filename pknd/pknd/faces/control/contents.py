@@ -34,7 +34,8 @@ def _parse_range(request: web.Request) -> tuple[int, int | None] | None:
     match = _RANGE_HEADER.fullmatch(request.headers.get("Range", ""))
     if match is None:
         return None
-    first, last = int(match[1]), int(match[2]) + 1 if match[2] else None
+    first = int(match[1])
+    last = int(match[2]) + 1 if match[2] else None
     return None if last is not None and last <= first else (first, last)
 
 

@@ -124,7 +124,8 @@ def _parse_parameter(field: Field[Any], texts: list[str]) -> object:
     if repeats:
         raise _parameter_error(field.name, "may be given once")
     if field.metadata:
-        minimum, maximum = field.metadata["minimum"], field.metadata["maximum"]
+        minimum = field.metadata["minimum"]
+        maximum = field.metadata["maximum"]
         if not (_is_number(text) and minimum <= int(text) <= maximum):
             raise _parameter_error(field.name, f"must be a whole number from {minimum} to {maximum}")
         return int(text)

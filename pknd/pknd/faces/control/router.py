@@ -25,7 +25,9 @@ class Router:
     """Adapter that adds declared routes to an aiohttp application, each with the function that answers it."""
 
     def __init__(self, application: web.Application, mutations: Mutations, streams: Streams) -> None:
-        self._application, self._mutations, self._streams = application, mutations, streams
+        self._application = application
+        self._mutations = mutations
+        self._streams = streams
         self._handlers: dict[tuple[str, str], dict[str | None, Handler]] = {}
 
     @overload

@@ -64,7 +64,9 @@ async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Pat
     Raises:
         SocketUnusable: the socket's folder or path is not ours to use.
     """
-    mutations, streams, tasks = Mutations(), Streams(), Tasks()
+    mutations = Mutations()
+    streams = Streams()
+    tasks = Tasks()
     application = _build_application(services, mutations, streams)
     listeners = application[_LISTENERS] = [bind_socket(home.socket)]
     runner = web.AppRunner(

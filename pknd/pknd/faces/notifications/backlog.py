@@ -53,14 +53,17 @@ class Backlog:
     """Tracker of the inbox entries and read requests that still need a notification on one screen."""
 
     def __init__(self, env: Environment, people: CurrentView, news: NewsFeed, screen: str) -> None:
-        self._env, self._people, self._news = env, people, news
+        self._env = env
+        self._people = people
+        self._news = news
         self._notified_keys = NOTIFIED_ENTRIES.of(screen)
         self._keys_by_seq: dict[int, bytes] = {}
         """The keys of unread entries by their numbers, which saves reading each record again."""
 
     async def next_notification(self) -> PendingNotification | None:
         """Return one notification for everything that is new, or None if nothing is."""
-        requests, read_line = await self._news.list_read_requests(), self._news.line_reader()
+        requests = await self._news.list_read_requests()
+        read_line = self._news.line_reader()
         return await self._env.store.read(lambda db: self._build_notification(db, requests, read_line))
 
     async def mark_shown(self, pending: PendingNotification) -> None:
@@ -70,10 +73,13 @@ class Backlog:
         self, db: sqlite3.Connection, requests: Sequence[ReadRequest], read_line: LineReader
     ) -> PendingNotification | None:
         stored_keys: list[bytes] = self._notified_keys.get(db) or []
-        notified_keys, current_keys, notifications = set(stored_keys), set[bytes](), list[Notification]()
+        notified_keys = set(stored_keys)
+        current_keys = set[bytes]()
+        notifications = list[Notification]()
         now = datetime.fromtimestamp(self._env.now() / 1000)
         for request in requests:
-            request_keys, due_keys = _request_keys(request), _due_date_keys(request, now.date())
+            request_keys = _request_keys(request)
+            due_keys = _due_date_keys(request, now.date())
             is_repeated = request_keys <= notified_keys
             if is_repeated and now.hour < _MORNING_HOUR:
                 due_keys &= notified_keys

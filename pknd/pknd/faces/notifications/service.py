@@ -58,8 +58,12 @@ class Notifications:
         is_catching_up: Callable[[], bool],
         sign_in: Callable[[str], Awaitable[str]],
     ) -> None:
-        self._env, self._config, self._people, self._news = env, config, people, news
-        self._is_catching_up, self._sign_in = is_catching_up, sign_in
+        self._env = env
+        self._config = config
+        self._people = people
+        self._news = news
+        self._is_catching_up = is_catching_up
+        self._sign_in = sign_in
         self._wakeup = env.store.changes.wakeup(*_WAKEUP_TOPICS)
         self._browsers: list[ShowNotification] = []
         self._phones: dict[str, ShowNotification] = {}
@@ -138,7 +142,8 @@ class Notifications:
     ) -> None:
         from pknd.faces.notifications.backlog import Backlog
 
-        backlog, is_woken = Backlog(self._env, self._people, self._news, screen), False
+        backlog = Backlog(self._env, self._people, self._news, screen)
+        is_woken = False
         while should_notify():
             # After a change the check waits too, since a large sync would cause one each second.
             if is_woken or await backlog.next_notification():

@@ -16,7 +16,8 @@ from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.values import value_class
 from pknd.faces.news_words import describe_news
 
-_MAX_TITLE_CHARS, _MAX_BODY_CHARS = 120, 200
+_MAX_TITLE_CHARS = 120
+_MAX_BODY_CHARS = 200
 _RESTRICTED_TITLE = "a restricted page"
 _BLANK_OR_UNSAFE = re.compile(r"[\s\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]+")
 """Spaces, controls, overrides of direction, and code points that a bus or XML refuses."""

@@ -55,7 +55,8 @@ def answer_unknown_browser(request: web.Request) -> web.Response:
     Copied links have the default port, which only one user of a machine has. Cookies are shared by all ports,
     so their names tell the port of this browser's own daemon.
     """
-    face, path = request.app[FACE], request.path.removeprefix(_OPEN_PREFIX)
+    face = request.app[FACE]
+    path = request.path.removeprefix(_OPEN_PREFIX)
     other_daemons = []
     if path.startswith("/items/") and _LINKABLE_PATH.fullmatch(path):
         cookie_names = (name for name in request.cookies if name != cookie_name(browser_port(request)))

@@ -256,8 +256,11 @@ class Face:
         home: Path,
     ) -> None:
         self.services = services
-        self.social, self.network = services.social, services.network
-        self.library, self.finding, self.transfer = services.library, services.finding, services.transfer
+        self.social = services.social
+        self.network = services.network
+        self.library = services.library
+        self.finding = services.finding
+        self.transfer = services.transfer
         self.gate = gate
         self.phones = phones
         self.now = now

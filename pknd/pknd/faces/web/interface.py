@@ -99,7 +99,8 @@ class WebInterface:
         app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
         runner, face.port = await listen(app, HOST, self._candidate_ports(last_port))
-        self._runner, self._face = runner, face
+        self._runner = runner
+        self._face = face
         if not last_port and self._config.config.web_port in (None, ANY_PORT):
             await self._env.store.write(partial(WEB_PORT.put, value=face.port))
         log.event("web.listening", address=f"{HOST}:{face.port}")
@@ -118,7 +119,8 @@ class WebInterface:
         """Stop the server. Admitted browsers stay admitted."""
         await self.phones.stop()
         async with self._lock:
-            runner, face = self._runner, self._face
+            runner = self._runner
+            face = self._face
             self._runner = self._face = None
             if runner is not None and face is not None:
                 await self._mutations.close()

@@ -69,7 +69,8 @@ class FormDeduplicator:
     """Cache of sent forms' outcomes, which answers a repeated form without running its handler again."""
 
     def __init__(self, face: Face, mutations: Mutations) -> None:
-        self._face, self._mutations = face, mutations
+        self._face = face
+        self._mutations = mutations
         self._outcomes = TTLCache[str, _FormOutcome, int](_MAX_FORMS, _OUTCOME_TTL_MS, face.now)
         self._tickets = TTLCache[tuple[str, str], _FormOutcome, int](_MAX_FORMS, _OUTCOME_TTL_MS, face.now)
 

@@ -178,7 +178,8 @@ async def _add_security_headers(request: web.Request, response: web.StreamRespon
 
 async def _admit_browser(request: web.Request) -> web.StreamResponse:
     """Admit a browser that brings an invitation: set its cookie, and send it to the invitation's target."""
-    face, port = request.app[FACE], browser_port(request)
+    face = request.app[FACE]
+    port = browser_port(request)
     admission = face.gate.redeem_invitation(request.match_info["token"])
     if admission is None:
         return face.render_not_admitted(request)

@@ -56,8 +56,12 @@ class GoBetween:
     ) -> None:
         self.forwarded_hits = RecentHits()
         """The hits of the queries that this machine has forwarded."""
-        self._env, self._people, self._sync = env, people, sync
-        self._fetcher, self._copies, self._charge_bytes = fetcher, copies, charge_bytes
+        self._env = env
+        self._people = people
+        self._sync = sync
+        self._fetcher = fetcher
+        self._copies = copies
+        self._charge_bytes = charge_bytes
         self._rate_limits = LRUCache[AuthorId, TokenBucket](_MAX_ASKERS)
 
     async def answer_fetch(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
@@ -80,7 +84,8 @@ class GoBetween:
         """
         if blocks and self._would_reveal_lead(db, asker, decode_stored(blocks[-1])):
             return []
-        view, stored = self._people.view, get_record(db, cid) if blocks else None
+        view = self._people.view
+        stored = get_record(db, cid) if blocks else None
         if stored and (stored.record.is_item or stored.record.kind == "comment"):
             copy = copy_of(db, stored.record.item_id)
             is_withheld = (
@@ -99,7 +104,8 @@ class GoBetween:
 
     def _would_reveal_lead(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
         """Tell whether sending a record would reveal to a stranger whom the user's partners know."""
-        view, author = self._people.view, record.author
+        view = self._people.view
+        author = record.author
         if asker in view.neighbours or asker == author:
             return False
         is_lead = author in view.leads or is_hidden_lead(db, author)
@@ -107,7 +113,8 @@ class GoBetween:
 
     async def _answer_relayed_fetch(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         """Answer a relayed request, first fetching the item's state or content if the asker may have that."""
-        read, next_hop = self._env.store.read, replace(through, steps=through.steps - 1)
+        read = self._env.store.read
+        next_hop = replace(through, steps=through.steps - 1)
         refusal = (
             "stranger"
             if asker not in self._people.view.neighbours
@@ -156,7 +163,8 @@ class GoBetween:
         ):
             return "limit"
         reply = await self._copies.request_content(version.record, next_hop.steps, asker)
-        started_at, timeout_s = self._env.monotonic(), CONTENT_TIMEOUT_SECONDS - 1
+        started_at = self._env.monotonic()
+        timeout_s = CONTENT_TIMEOUT_SECONDS - 1
         lacks = "slow" if reply and reply.lacks == "slow" else "away"
         try:
             if await self._fetcher.fetch(version, timeout_s, dial=False):
@@ -191,7 +199,8 @@ class GoBetween:
         item = through.item
         if not (records := self._records_for_asker(db, asker, item, full_state=through.whole)):
             return m.Records((), (cid,))
-        links, heads = list[Cid](), {records[0].id, *state_of(db, item).heads}
+        links = list[Cid]()
+        heads = {records[0].id, *state_of(db, item).heads}
         for record in records:
             if record.id in heads:
                 links += linked_ids(db, record)
@@ -207,7 +216,8 @@ class GoBetween:
             for other in linked_items[:_MAX_LINKED_ITEMS]
             for record in self._records_for_asker(db, asker, other)
         ]
-        blocks, authors = list[bytes](), set[AuthorId]()
+        blocks = list[bytes]()
+        authors = set[AuthorId]()
         for record in records + sorted(linked_records, key=lambda record: record.kind != "file"):
             if record.author not in authors:
                 authors.add(record.author)

@@ -91,7 +91,8 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
 
     The item must be a cached copy that has not lapsed, or be by one of `authors`.
     """
-    current_head, copy = current_version(db, item), copy_of(db, item)
+    current_head = current_version(db, item)
+    copy = copy_of(db, item)
     main_version = current_head.record if current_head and current_head.head else redirect_notice_of(db, item)
     if main_version and (
         main_version.audience or (copy.lapsed if copy else main_version.author not in authors)
@@ -108,17 +109,16 @@ def state_records(
     db: sqlite3.Connection, main_version: Record, authors: Collection[AuthorId]
 ) -> list[Record]:
     """List the heads, comments and merge bases to send together with an item's `main_version`."""
-    item, copy = main_version.item_id, copy_of(db, main_version.item_id)
+    item = main_version.item_id
+    copy = copy_of(db, main_version.item_id)
 
     def load_sendable(ids: Collection[Cid]) -> list[Record]:
         public = (version.record for version in load_versions(db, ids) if version.shown and not version.scope)
         return [record for record in public if record.author in authors or (copy and copy.covers(record))]
 
     heads = load_sendable(state_of(db, item).heads)[:_MAX_HEADS]
-    head_ids, bases = (
-        [head.id for head in heads],
-        [first for first in load_sendable([item]) if first.kind == "page"],
-    )
+    head_ids = [head.id for head in heads]
+    bases = [first for first in load_sendable([item]) if first.kind == "page"]
     if len(heads) > 1:
         history = load_full_history(db, item)
         between = (
@@ -221,7 +221,8 @@ def is_worth_storing(
     db: sqlite3.Connection, item: Cid, records: Sequence[Record], source: CopySource, view: PeopleView
 ) -> bool:
     """Tell whether a supplier's records would change enough to be worth a write to the store."""
-    copy, state = copy_of(db, item), _select_item_state(records, item)
+    copy = copy_of(db, item)
+    state = _select_item_state(records, item)
     if any(
         get_wire_record(db, record.id) is None
         for record in records
@@ -271,8 +272,11 @@ def _store_copy(
 
     A state is ignored if it is older than the stored one, or names another author without the right to do so.
     """
-    main_version, item, supplied_ids = state[0], state[0].item_id, {record.id for record in state}
-    old_versions, copy = stored_versions(db, item), copy_of(db, item)
+    main_version = state[0]
+    item = state[0].item_id
+    supplied_ids = {record.id for record in state}
+    old_versions = stored_versions(db, item)
+    copy = copy_of(db, item)
     trusted_copy = copy if copy and copy.supplier in view.neighbours else None
     if others_versions := [
         version.record for version in old_versions if version.record.author != main_version.author

@@ -64,7 +64,8 @@ _UNRESPONSIVE_SECONDS = 45.0
 """Time for which a peer that did not answer is skipped. By then pings have ended a dead connection."""
 _MAX_CONCURRENT_REQUESTS = 2
 """Limit per connection, for records and for contents each. Queries share the connection's eight slots."""
-_REFRESH_SECONDS, _MAX_COPIES_PER_ROUND = 3600.0, 50
+_REFRESH_SECONDS = 3600.0
+_MAX_COPIES_PER_ROUND = 50
 _MAX_ASKED_PEERS = 3
 """Number of peers that are asked for one item, one after another."""
 _MAX_LINKS_PER_READ, _MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS = 16, 4096, 600.0
@@ -89,7 +90,10 @@ class Copies:
     ) -> None:
         self.recent_hits = RecentHits()
         """The hits that the user's searches have shown."""
-        self._env, self._people, self._network, self._sync = env, people, network, sync
+        self._env = env
+        self._people = people
+        self._network = network
+        self._sync = sync
         self._request_slots: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
         self._fetcher = fetcher
         self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
@@ -125,7 +129,8 @@ class Copies:
                 is_id = error.code == ErrorCode.NO_SUCH_ITEM and low == high and is_record_cid(Cid(low))
                 return None, plan_link_target(db, Cid(low), view) if is_id and not is_local else None, []
             # An update could delete the very version that a download names.
-            item, is_version = record.item_id, record.item is not None and low <= record.id <= high
+            item = record.item_id
+            is_version = record.item is not None and low <= record.id <= high
             needs_update = is_read or hits or (is_download and not is_version)
             update = plan_update(db, item, view) if needs_update else None
             copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
@@ -158,7 +163,8 @@ class Copies:
                 and key in did_key(author)
                 and author not in self._people.view.names
             ):
-                view, now = self._people.view, self._env.now()
+                view = self._people.view
+                now = self._env.now()
                 await self._env.store.write(
                     partial(store_stranger_records, records=hit.author_records, view=view, now=now)
                 )
@@ -200,7 +206,8 @@ class Copies:
         Return None if the go-between has the content now. Otherwise return a reason for the user, which may
         be empty.
         """
-        view, payload = self._people.view, body_of(record).payload
+        view = self._people.view
+        payload = body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
         if (connection := self._choose_next_hop(record, copy, None)) is None:
             return f"it came through {view.peer_label(copy.supplier)}, who is not connected" if copy else ""
@@ -220,11 +227,14 @@ class Copies:
 
     async def run(self) -> None:
         """Refresh copies and shared items when their supplier connects, and every hour."""
-        wakeup, handled_connections = self._env.store.changes.wakeup(Topic.CONNECTIONS), WeakSet[Connection]()
-        last_asked_at, next_round_at = dict[Cid, float](), 0.0
+        wakeup = self._env.store.changes.wakeup(Topic.CONNECTIONS)
+        handled_connections = WeakSet[Connection]()
+        last_asked_at = dict[Cid, float]()
+        next_round_at = 0.0
         while True:
             if self._env.monotonic() >= next_round_at:
-                handled_connections, next_round_at = WeakSet(), self._env.monotonic() + _REFRESH_SECONDS
+                handled_connections = WeakSet()
+                next_round_at = self._env.monotonic() + _REFRESH_SECONDS
             new_people = {
                 connection.peer.author
                 for connection in self._network.connections.values()
@@ -244,7 +254,8 @@ class Copies:
 
     async def _confirm_copy(self, plan: FetchPlan) -> None:
         """Refresh a copy, or fetch a shared item. An item that was readable offline stays readable."""
-        read, item = self._env.store.read, plan.item
+        read = self._env.store.read
+        item = plan.item
         if (old_version := await read(partial(current_version, item=item))) is None:
             await self._fetch_state(plan, is_opened=True, long_timeout=True)
             return
@@ -279,7 +290,8 @@ class Copies:
         long_timeout: bool = False,
     ) -> None:
         """Ask peers in turn for an item's state, and store the first reply with relevant records."""
-        item, view = plan.item, self._people.view
+        item = plan.item
+        view = self._people.view
         stored, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
         timeout_s = steps * (CONTENT_TIMEOUT_SECONDS if long_timeout else _RECORD_TIMEOUT_SECONDS)
         # A peer gives a passer-by's item only by the id of a version.
@@ -287,10 +299,8 @@ class Copies:
         for connection, through in product(
             self._connections_to(plan.people, copy) if steps else (), request_forms
         ):
-            peer, is_unresponsive = (
-                connection.peer,
-                self._env.monotonic() < self._unresponsive_until.get(connection, 0.0),
-            )
+            peer = connection.peer
+            is_unresponsive = self._env.monotonic() < self._unresponsive_until.get(connection, 0.0)
             if is_unresponsive or not (
                 reply := await self._request_records(connection, plan.version, through, timeout_s)
             ):
@@ -300,11 +310,10 @@ class Copies:
             requested_versions = (
                 record for record in records if record.id == plan.version and record.is_item
             )
-            known_version, is_trusted = (
-                stored.record if stored else next(requested_versions, None),
-                peer.author in view.neighbours,
-            )
-            confirmed_at, has_full_state = self._env.now() - reply.age_ms, is_trusted and reply.whole
+            known_version = stored.record if stored else next(requested_versions, None)
+            is_trusted = peer.author in view.neighbours
+            confirmed_at = self._env.now() - reply.age_ms
+            has_full_state = is_trusted and reply.whole
             source = CopySource(peer.author, peer.device, confirmed_at, is_trusted, has_full_state, is_opened)
             # A link may name a later version.
             actual_item = known_version.item_id if known_version else item
@@ -352,7 +361,8 @@ class Copies:
         The preference is the author, the supplier, a partner who named the author, and then a friend who
         syncs the author.
         """
-        view, author = self._people.view, record.author
+        view = self._people.view
+        author = record.author
         preferred = [
             author,
             copy.supplier if copy else view.introducers.get(author),
@@ -378,7 +388,9 @@ class Copies:
         )
 
     async def _store_records(self, item: Cid, records: Sequence[Record], source: CopySource) -> None:
-        store, view, now = self._env.store, self._people.view, self._env.now()
+        store = self._env.store
+        view = self._people.view
+        now = self._env.now()
         if await store.read(lambda db: is_worth_storing(db, item, records, source, view)):
             author_info_ids = [record.id for record in records if not record.is_item and not record.item]
             knows_authors = await store.read(

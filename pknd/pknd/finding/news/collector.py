@@ -267,7 +267,10 @@ class NewsCollector:
     def _find_matches(
         self, db: sqlite3.Connection, arrivals: Sequence[QueuedArrival], watchers: Sequence[Watcher]
     ) -> _Matches:
-        matches, view, now, holders = _Matches(), self._people.view, self._env.now(), self._holders()
+        matches = _Matches()
+        view = self._people.view
+        now = self._env.now()
+        holders = self._holders()
         questions = [
             *((watch, None) for watch in saved_watches(db)),
             *((watcher.question, watcher) for watcher in watchers),

@@ -61,7 +61,8 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
         return None if copy is None else NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
     if arrival.is_join or (stored := get_by_rowid(db, arrival.rowid)) is None:
         return None
-    record, state = stored.record, state_of(db, arrival.item)
+    record = stored.record
+    state = state_of(db, arrival.item)
     if record.is_item and _edits_erased_text(db, record, me):
         return NewsEvent(LATE, record.author)
     if not record.is_item and record.id != state.trash.id:
@@ -81,7 +82,8 @@ def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: Auth
     stored = get_by_rowid(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
     if stored is None or not is_late(db, stored) or is_concealed(db, stored):
         return None
-    version, state = stored.record, state_of(db, arrival.item)
+    version = stored.record
+    state = state_of(db, arrival.item)
     erasures = [drop for drop in drops_of(db, arrival.item, by_admins=True) if drop.cleaned]
     if any(drop.about == version.id and drop.record.author == version.author for drop in erasures):
         return NewsEvent(ERASURE_LATE, version.author)

@@ -31,8 +31,11 @@ class FolderMove(NamedTuple):
         """Return the new path of `folder` if it moved together with the item, or else None."""
         if self.depth is None:
             return None
-        old, new, names = names_in(self.old), names_in(self.new), names_in(folder)
-        old_depth, new_depth = len(old) - self.depth, len(new) - self.depth
+        old = names_in(self.old)
+        new = names_in(self.new)
+        names = names_in(folder)
+        old_depth = len(old) - self.depth
+        new_depth = len(new) - self.depth
         if (
             old_depth < 1
             or new_depth < 0

@@ -149,7 +149,8 @@ def _has_suspended_links(team: Team, time: int) -> bool:
 
 
 def _describe_member_change(view: PeopleView, change: MembershipChange) -> MemberChange:
-    person, team = change.person, view.teams.get(change.circle)
+    person = change.person
+    team = view.teams.get(change.circle)
     described = MemberChange(
         audience_label(view, change.circle),
         did_key(person),

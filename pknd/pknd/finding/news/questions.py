@@ -91,7 +91,8 @@ class NewItems:
         matchers: MatcherFactory,
         text_of: TextLoader,
     ) -> None:
-        self._db, self._view = db, view
+        self._db = db
+        self._view = view
         self._items: dict[int, _NewItem] = {}
         for arrival in arrivals:
             if (
@@ -100,7 +101,8 @@ class NewItems:
                 or arrival.is_join
             ):
                 continue
-            awaited, stored = awaited_text(db, arrival.rowid), get_by_rowid(db, arrival.rowid)
+            awaited = awaited_text(db, arrival.rowid)
+            stored = get_by_rowid(db, arrival.rowid)
             if stored and (awaited or not arrival.is_text):
                 # A join stands in the index for the versions that it has merged.
                 indexed = stored if stored.head else current_version(db, arrival.item) or stored

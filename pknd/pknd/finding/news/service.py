@@ -134,7 +134,8 @@ class NewsFeed:
 
     async def list_inbox(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
 
         def work(db: sqlite3.Connection) -> list[NewsLine]:
             unread = self._unread_cache.read(db, self._env.now())
@@ -154,7 +155,9 @@ class NewsFeed:
 
     def line_reader(self) -> LineReader:
         """Return a function that turns a news entry into a display line during a read of the store."""
-        view, holders, files = self._people.view, self._holders(), self._env.store.files
+        view = self._people.view
+        holders = self._holders()
+        files = self._env.store.files
         return lambda db, entry: _build_line(db, files, entry, 1, view, holders)
 
     async def count_unread(self, *, bundled: bool = True) -> int:
@@ -168,7 +171,8 @@ class NewsFeed:
 
     async def mark_item_seen(self, item: str) -> bool:
         """Mark the news about an item as seen; return whether there were any."""
-        cid, now = parse_cid(item), self._env.now()
+        cid = parse_cid(item)
+        now = self._env.now()
         if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
             return False
         try:
@@ -210,7 +214,8 @@ class NewsFeed:
         self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None
     ) -> Seen:
         """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
-        now, audience = self._env.now(), self._find_audience(circle)
+        now = self._env.now()
+        audience = self._find_audience(circle)
         try:
             entry_ids = None if entries is None else list(map(parse_cid, entries))
         except BadId as error:
@@ -241,7 +246,9 @@ class NewsFeed:
         Raises:
             DomainError: the query is invalid, the name is taken or invalid, or too many questions are saved.
         """
-        view, now, clean_name = self._people.view, self._env.now(), _validate_name(name)
+        view = self._people.view
+        now = self._env.now()
+        clean_name = _validate_name(name)
 
         def work(db: sqlite3.Connection) -> Watch:
             question = build_saved_watch(db, view, request, self._result_names(), now)
@@ -271,7 +278,8 @@ class NewsFeed:
         Raises:
             DomainError: there is none of that name.
         """
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> Watch:
             watch = find_watch(db, _collapse_whitespace(name))
@@ -295,7 +303,8 @@ class NewsFeed:
         Raises:
             DomainError: the query is invalid, or too many streams are open.
         """
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
         watcher = Watcher(
             await self._env.store.read(
                 lambda db: build_saved_watch(db, view, request, self._result_names(), now)
@@ -307,7 +316,8 @@ class NewsFeed:
             while True:
                 yield await watcher.queue.get()
                 if watcher.missed_count and watcher.queue.empty():
-                    missed, watcher.missed_count = watcher.missed_count, 0
+                    missed = watcher.missed_count
+                    watcher.missed_count = 0
                     yield missed
         finally:
             self._collector.remove_watcher(watcher)
@@ -324,7 +334,9 @@ class NewsFeed:
         return None if circle is None else find_audience(self._people.view, circle)
 
     async def _load_history(self, limit: int, bundled: bool, circle: str | None) -> News:
-        view, holders, now = self._people.view, self._holders(), self._env.now()
+        view = self._people.view
+        holders = self._holders()
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> News:
             entries = seen_news(db, now=now, audience=self._find_audience(circle))
@@ -346,7 +358,8 @@ class NewsFeed:
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
         """Load the unread news after entry number `after`, and news of people after `people_after` (ms)."""
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
 
         def work(db: sqlite3.Connection) -> News:
             unread = self._unread_cache.read(db, self._env.now())
@@ -365,8 +378,10 @@ class NewsFeed:
             if circle is not None:
                 return News(tuple(lines), total, page.left, page.upto, last_read_at)
             since = max(last_read_at or 0, people_after)
-            trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
-            members, refused = member_changes(db, view, after=since), refused_removals(db, view, after=since)
+            trusting = new_trusters(db, view, after=since)
+            joined = new_friends(db, view, after=since)
+            members = member_changes(db, view, after=since)
+            refused = refused_removals(db, view, after=since)
             return News(
                 tuple(lines),
                 total,
@@ -388,7 +403,8 @@ def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[New
 
     With `bundled`, many similar entries share a line, such as a bulk import by one person.
     """
-    by_seq, bundle_above = {entry.piece.seq: entry for entry in entries}, BUNDLE_ABOVE if bundled else None
+    by_seq = {entry.piece.seq: entry for entry in entries}
+    bundle_above = BUNDLE_ABOVE if bundled else None
     page = lines_of([entry.piece for entry in entries], limit=len(entries), bundle_above=bundle_above)
     return [(by_seq[line.newest.seq], line.count) for line in page.lines]
 
@@ -420,10 +436,13 @@ def _build_line(
     stored = get_by_rowid(db, entry.rowid)
     if stored is None:
         raise LookupError("news of a record that is not here")
-    versions, state = distinct_versions(db, stored.record.item_id), state_of(db, stored.record.item_id)
+    versions = distinct_versions(db, stored.record.item_id)
+    state = state_of(db, stored.record.item_id)
     heads = [version for version in versions if version.head and version.shown]
-    event, time = entry.piece.event, stored.record.time
-    reason, is_mention = _compatible_reason(entry.piece), entry.piece.reason is Reason.MENTION
+    event = entry.piece.event
+    time = stored.record.time
+    reason = _compatible_reason(entry.piece)
+    is_mention = entry.piece.reason is Reason.MENTION
     if entry.since == 0:
         reason = NewsReason.PUBLISHED
     remark = NO_REMARK

@@ -79,7 +79,8 @@ class UnreadNews:
             and audience in (None, entry.audience)
             and (not personal or entry.piece.reason in PERSONAL)
         ]
-        max_lines, bundle_above = len(pieces) if limit is None else limit, BUNDLE_ABOVE if bundled else None
+        max_lines = len(pieces) if limit is None else limit
+        bundle_above = BUNDLE_ABOVE if bundled else None
         return lines_of(pieces, limit=max_lines, bundle_above=bundle_above), len(pieces)
 
 
@@ -91,7 +92,8 @@ class UnreadNewsCache:
 
     def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
         """Return the current snapshot, reloading only the news of items that have changed if possible."""
-        cached, change_counter = self._snapshot, last_change_seq(db)
+        cached = self._snapshot
+        change_counter = last_change_seq(db)
         is_valid = cached.valid_from <= now < cached.valid_until and cached.change_counter <= change_counter
         if is_valid and cached.change_counter == change_counter:
             return cached

@@ -67,7 +67,8 @@ class WatchedChanges:
         """Return how a new record affects the user's watches. Remember any watched folder that it moved."""
         if not self._rows or (stored := get_by_rowid(db, arrival.rowid)) is None:
             return NO_EFFECT
-        state, is_version = state_of(db, arrival.item), arrival.kind in ITEM_KINDS
+        state = state_of(db, arrival.item)
+        is_version = arrival.kind in ITEM_KINDS
         moves = (
             moves_since(db, state, stored.record)
             if arrival.kind == PLACE or (is_version and arrival.is_later_version)
@@ -175,7 +176,8 @@ def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[WatchTarge
 
 def has_items(db: sqlite3.Connection, folder: WatchTarget, *, also_trashed: bool = False) -> bool:
     """Tell whether any item is in or below a folder. The erased ones do not count."""
-    key, is_circle = folder_key(folder.path), name_in(folder.tree) is not None
+    key = folder_key(folder.path)
+    is_circle = name_in(folder.tree) is not None
     tree = folder.tree if is_circle else parse_did_key(folder.tree)
     query = (
         f"SELECT 1 FROM item_state WHERE {'circle' if is_circle else 'owner'} = ?"  # noqa: S608

@@ -69,12 +69,14 @@ class WatchList:
                     await store.write(update_watches)
 
     async def list_watches(self) -> tuple[Watched, ...]:
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
         return await self._env.store.read(lambda db: list_watched(db, view, now))
 
     async def start_watching(self, request: WatchedRequest) -> Watched:
         """Watch a page or folder from now on. A second call changes nothing. Raises DomainError."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
@@ -92,7 +94,8 @@ class WatchList:
 
     async def stop_watching(self, request: WatchedRequest) -> Watched:
         """Stop watching a page or folder. Its unread news stay. Raises DomainError."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
@@ -114,7 +117,8 @@ class WatchList:
 
     async def page_status(self, item: str) -> tuple[bool, Watched | None]:
         """Return whether the user watches an item directly, and a watched folder that contains it, if any."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             state = state_of(db, parse_cid(item))
@@ -125,7 +129,8 @@ class WatchList:
 
     async def folder_status(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
         """Return whether the user watches a folder directly, and the nearest watched folder above it."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             target = _resolve_target(db, view, request)
@@ -136,12 +141,14 @@ class WatchList:
 
     def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
         """List the obsolete watches, each with its folder's new location, or None if the watch just ends."""
-        view, outdated = self._people.view, list[tuple[WatchedRow, WatchTarget | None]]()
+        view = self._people.view
+        outdated = list[tuple[WatchedRow, WatchTarget | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
         left_at = departure_times(db, view.me) if rows else {}
         for row in rows:
-            item, tree = row.target.item, row.target.tree
+            item = row.target.item
+            tree = row.target.tree
             circle = state_of(db, current_item_id(db, item)).circle if left_at and item else tree
             # A later watch is from a machine that knows of the user's return.
             if circle in left_at and left_at[circle] >= row.created_at:
@@ -181,7 +188,10 @@ def list_watched(db: sqlite3.Connection, view: PeopleView, now: int) -> tuple[Wa
 
 def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -> WatchTarget:
     """Find the page or folder that a request names. Raises DomainError if it is invalid or ambiguous."""
-    item, folder, circle, author = request.item, request.folder, request.circle, request.author
+    item = request.item
+    folder = request.folder
+    circle = request.circle
+    author = request.author
     if item is not None and folder is None and circle is None and author is None:
         return WatchTarget(find_item(db, item).record.item_id)
     if item is not None or (circle is not None and author is not None) or request == WatchedRequest():
@@ -243,7 +253,8 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
         if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)
-        title, item = state.text_merge.title, cid_text(state.item)
+        title = state.text_merge.title
+        item = cid_text(state.item)
         return Watched(title, row.created_at, item, state.path or TOP, circle, trashed=state.is_trashed)
     is_circle = name_in(target.tree) is not None
     if is_circle and target.tree not in view.circles:
@@ -263,7 +274,8 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
             trashed=is_trashed,
         )
     owner = parse_did_key(target.tree)
-    folder, name = TreeReader(db, ItemFilter(now=now), owner).folder(target.path), view.name(owner)[0]
+    folder = TreeReader(db, ItemFilter(now=now), owner).folder(target.path)
+    name = view.name(owner)[0]
     return Watched(
         folder.title or folder.name or name,
         row.created_at,

@@ -63,7 +63,9 @@ class Enclosures:
     """Service that signs, reads, copies and deletes the notes that comments enclose for one person."""
 
     def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader) -> None:
-        self._store, self._publisher, self._contents = env.store, publisher, contents
+        self._store = env.store
+        self._publisher = publisher
+        self._contents = contents
         self._picture_lists = Memo(_MAX_CACHED_PICTURE_LISTS)
 
     async def sign(
@@ -92,7 +94,8 @@ class Enclosures:
             markdown = rewrite_local_links(
                 text, {link: cid_text(file.record.id) for link, file in files.items()}
             )
-            title, data = leading_heading(markdown)[1] or "A note", markdown.encode()
+            title = leading_heading(markdown)[1] or "A note"
+            data = markdown.encode()
             note = ParsedContent(
                 ItemKind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
             )
@@ -205,7 +208,9 @@ class Enclosures:
 
         Also return the ids of the items on which the answer depends.
         """
-        me, note, body = self._publisher.people.me, stored.record.item_id, body_of(stored.record)
+        me = self._publisher.people.me
+        note = stored.record.item_id
+        body = body_of(stored.record)
         source = get_record(db, body.derived_from) if body.derived_from else None
         items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
         commented_item = ENCLOSURE_ITEM.of(note).get(db)

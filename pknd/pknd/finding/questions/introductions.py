@@ -62,14 +62,19 @@ class Introductions:
         note_answers: NoteAnswers,
         enclosures: Enclosures,
     ) -> None:
-        self._env, self._social, self._network = env, social, network
-        self._remarks, self._note_answers, self._enclosures = remarks, note_answers, enclosures
+        self._env = env
+        self._social = social
+        self._network = network
+        self._remarks = remarks
+        self._note_answers = note_answers
+        self._enclosures = enclosures
         self._offer_lock = asyncio.Lock()
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
         """Accept the offer `ref`, or send an offer below the forwarded question, answer or reply `ref`."""
         record = (await self._env.store.read(partial(find_record, ref=ref))).record
-        body, view = record.body, self._social.people.view
+        body = record.body
+        view = self._social.people.view
         if (
             isinstance(body, Comment)
             and body.introduces
@@ -101,7 +106,8 @@ class Introductions:
 
     async def _send_offer(self, ref: str, addressee: Addressee, comment_text: str) -> Remark:
         """Create a team of two, and send its invitation link as an enclosure."""
-        view, store = self._social.people.view, self._env.store
+        view = self._social.people.view
+        store = self._env.store
         my_name = public_name(view, view.me)
         base_name = " and ".join(map(_first_name, (my_name, addressee.name)))
         used_names = {circle.name.casefold() for circle in view.circles.values()}
@@ -173,10 +179,8 @@ class Introductions:
                 for number in links:
                     await self._network.invitations.remove(number)
                 # Read after the link is removed, since a guest may just have joined.
-                circle, view = (
-                    await store.read(partial(known_circle, circle=team)),
-                    self._social.people.view,
-                )
+                circle = await store.read(partial(known_circle, circle=team))
+                view = self._social.people.view
                 if circle and team in view.circles and circle.people | circle.former == {view.me}:
                     await self._social.circles.delete(audience_label(view, team))
                 await store.write(OFFERED_TEAM.of(team).remove)

@@ -98,8 +98,12 @@ class NoteAnswers:
         enclosures: Enclosures,
         online_people: Callable[[], Collection[AuthorId]],
     ) -> None:
-        self._store, self._people, self._items = env.store, people, items
-        self._remarks, self._enclosures, self._online_people = remarks, enclosures, online_people
+        self._store = env.store
+        self._people = people
+        self._items = items
+        self._remarks = remarks
+        self._enclosures = enclosures
+        self._online_people = online_people
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
         """Return the text and pictures that would be sent, and their readers. Nothing is written."""
@@ -171,7 +175,8 @@ class NoteAnswers:
         state, question, reply_to = self._remarks.find_target(db, ref, CommentRequest("", answer=True))
         other_side = read_other_side(db, view, question.record, reply_to)
         person = other_side.go_between if other_side else state.owner or question.record.author
-        friend_name, problem = view.name(person)[0], None
+        friend_name = view.name(person)[0]
+        problem = None
         if person == view.me:
             problem = "a note goes to the person who asks, or to the writer of a passed-on answer"
         elif other_side and not other_side.crossing.relays:
@@ -236,8 +241,11 @@ class NoteAnswers:
         links = await asyncio.to_thread(
             lambda: [(link.target, is_embedded) for link, _, is_embedded in find_local_links(text)]
         )
-        picture_ids, pictures, omissions = dict[str, str](), dict[str, StoredRecord](), list[str]()
-        picture_previews, picture_names = list[EnclosedPicture](), set[str]()
+        picture_ids = dict[str, str]()
+        pictures = dict[str, StoredRecord]()
+        omissions = list[str]()
+        picture_previews = list[EnclosedPicture]()
+        picture_names = set[str]()
         for link, is_embedded in dict.fromkeys(links):
             cid = item_id_in_link(link) or item_id_in_link(f"pkn:{targets.get(link)}")
             target = await self._store.read(partial(_find_current_version, cid=cid)) if cid else None

@@ -48,7 +48,8 @@ from pknd.storage.store.records.conversations import read_referrals, read_side
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import owner_of, state_of
 
-_MAX_SUGGESTED_PEOPLE, _MAX_NOTES = 2, 3
+_MAX_SUGGESTED_PEOPLE = 2
+_MAX_NOTES = 3
 _FETCH_TIMEOUT_SECONDS = 5.0
 
 
@@ -78,10 +79,12 @@ class Referrals:
         The result includes notes that may answer it. Return None unless the record is a question's current
         version.
         """
-        view, record = self._publisher.people, question.record
+        view = self._publisher.people
+        record = question.record
         if record.kind != "question" or not question.head:
             return None
-        owner, relays = owner_of(db, record.item_id), body_of(record).relays
+        owner = owner_of(db, record.item_id)
+        relays = body_of(record).relays
 
         def find_notes(*, own: bool) -> list[Record]:
             return [] if owner == view.me else self._expert_search.find_answering_notes(db, question, own=own)
@@ -89,10 +92,8 @@ class Referrals:
         def as_contributors(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
             return tuple(Contributor(*identify_person(view, key), own=False) for key in keys if key)
 
-        notes, takes_notes = (
-            _as_matching_notes(find_notes(own=True)[:_MAX_NOTES]),
-            owner != view.me and owner in view.neighbours,
-        )
+        notes = _as_matching_notes(find_notes(own=True)[:_MAX_NOTES])
+        takes_notes = owner != view.me and owner in view.neighbours
         if (referral := referral_in(record)) is not None:
             other_side = read_other_side(db, view, record, record.id)
             problem = other_side.problem if other_side else ""
@@ -103,7 +104,8 @@ class Referrals:
                 takes_notes=takes_notes and relays and not problem,
                 problem=problem,
             )
-        referrals_by_audience, best_notes = self._own_referrals(db, record.item_id), dict[AuthorId, Record]()
+        referrals_by_audience = self._own_referrals(db, record.item_id)
+        best_notes = dict[AuthorId, Record]()
         for note in find_notes(own=False):
             if len(best_notes) < _MAX_SUGGESTED_PEOPLE and not any(
                 note.author in view.readers(audience) for audience in referrals_by_audience
@@ -132,9 +134,11 @@ class Referrals:
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
-        store, view = self._env.store, self._publisher.people
+        store = self._env.store
+        view = self._publisher.people
         stored, state = await store.read(lambda db: find_with_state(db, ref))
-        record, owner = stored.record, state.owner
+        record = stored.record
+        owner = state.owner
         is_others_question = record.kind == "question" and owner != view.me
         if not (request.onward or (is_others_question and record.audience)):
             return await self._remarks.share(ref, request)
@@ -147,7 +151,8 @@ class Referrals:
             message = "the person who asks has not allowed you to pass this question on"
             raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
         audience = find_audience(view, request.audience)
-        person, is_team = only_member(audience), audience in view.circles and audience != record.audience
+        person = only_member(audience)
+        is_team = audience in view.circles and audience != record.audience
         if not (is_team or (person and person != owner and view.search_distances.get(person) == 1)):
             message = f"a question cannot be passed on to {request.audience!r}"
             raise DomainError(ErrorCode.CONFLICT, message, "name one other friend, colleague or team")
@@ -186,7 +191,9 @@ class Referrals:
         return replace(remark, warnings=(*notices, *remark.warnings))
 
     def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:
-        store, record, item = self._env.store, question.record, body_of(question.record)
+        store = self._env.store
+        record = question.record
+        item = body_of(question.record)
         note = note and validate_text(without_petnames(self._publisher.people, note), "note")
         check_no_secret(note, audience)
         text = store.read_blocking(
@@ -208,7 +215,8 @@ class Referrals:
 
     def _own_referrals(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:
         """Map each audience to which the user has forwarded a question to that referral's record."""
-        me, side = self._env.keys.author, read_side(db, question)
+        me = self._env.keys.author
+        side = read_side(db, question)
         referrals = (
             passage.side for passage in read_referrals(db, side, me) if find_binding(side, passage, me)
         )

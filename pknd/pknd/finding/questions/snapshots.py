@@ -63,7 +63,8 @@ def _extract_section(text: str, search_text: str) -> str:
 
     Raises DomainError unless exactly one section matches.
     """
-    needle, headings = _normalise(search_text), list(_HEADING.finditer(without_code(text)))
+    needle = _normalise(search_text)
+    headings = list(_HEADING.finditer(without_code(text)))
     levels = {
         heading.start(): len(heading[1]) if heading[1] else 1 + heading[2].startswith("-")
         for heading in headings
@@ -178,7 +179,8 @@ def _alphanumeric_key(name: str) -> str:
 
 def _match_brackets(text: str) -> dict[int, int]:
     """Map the position of each bracket that closes a label to the position of its opening bracket."""
-    pairs, unclosed = {}, list[int]()
+    pairs = {}
+    unclosed = list[int]()
     for bracket in _BRACKET.finditer(text):
         if bracket[0] == "[":
             unclosed.append(bracket.start())
@@ -189,7 +191,8 @@ def _match_brackets(text: str) -> dict[int, int]:
 
 def _apply_edits(text: str, edits: list[tuple[int, int, str]]) -> str:
     """Apply (begin, end, replacement) edits to a text, without forming new links."""
-    parts, position = [], 0
+    parts = []
+    position = 0
     for begin, end, replacement in sorted(edits):
         parts += [text[position:begin], replacement] if begin >= position else []
         position = max(position, end)

@@ -73,11 +73,9 @@ class ExpertSearch:
         self._people = people
         self._holders = holders
         self._config = config
-        self._recent_hits, self._matchers, self._texts = (
-            recent_hits,
-            matchers,
-            ItemTextReader(env.store.files),
-        )
+        self._recent_hits = recent_hits
+        self._matchers = matchers
+        self._texts = ItemTextReader(env.store.files)
 
     async def find_experts(self, request: WhoRequest) -> Experts:
         """Find the people who published on the subject of a query.
@@ -87,17 +85,20 @@ class ExpertSearch:
         """
         if request.question:
             lang = guess_language(request.query, self._config.config.lang)
-            question, problem = await self._meaning.embed_question(request.query, lang), ""
+            question = await self._meaning.embed_question(request.query, lang)
+            problem = ""
         else:
             question, problem = await self._meaning.embed_query(request.query)
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
 
         def find_hits(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
             if request.question:
                 people = view.neighbours - {view.me} if readers is None else readers
-                item_filter, lang = ItemFilter(now=self._env.now()), self._config.config.lang
+                item_filter = ItemFilter(now=self._env.now())
+                lang = self._config.config.lang
                 hits = find_answering_notes(
                     db,
                     self._index_reader(db),
@@ -142,7 +143,8 @@ class ExpertSearch:
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
             questions = find_similar_solved(
@@ -171,7 +173,8 @@ class ExpertSearch:
         Raises:
             DomainError: no such item.
         """
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
 
         def work(db: sqlite3.Connection) -> Related:
             similar = self.find_similar_items(db, find_item(db, ref), limit)
@@ -202,7 +205,8 @@ class ExpertSearch:
 
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
         """Tell whether a question is news: it is meant for the user, or they may answer or forward it."""
-        view, record = self._people.view, question.record
+        view = self._people.view
+        record = question.record
         is_close = (
             view.distance(record.author, record.audience) == 1
             or view.search_distances.get(record.author) == 1
@@ -235,7 +239,9 @@ class ExpertSearch:
         outside the question's team. A page with several writers is returned in the version of the person who
         may know.
         """
-        view, record, item = self._people.view, question.record, body_of(question.record)
+        view = self._people.view
+        record = question.record
+        item = body_of(question.record)
         others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
         people = ({view.me} if own else others) - {record.author, owner_of(db, record.item_id)}
 
@@ -280,7 +286,8 @@ class ExpertSearch:
         self, matcher: Matcher, stored: StoredRecord, limit: int, question: QueryEmbedding | None = None
     ) -> Sequence[LocalHit]:
         """Search for items that share the most distinctive word stems of `stored`."""
-        index, classes = matcher.index, terms_of(stored.record).classes
+        index = matcher.index
+        classes = terms_of(stored.record).classes
         frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in classes}
         query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
         if not query.terms and question is None:

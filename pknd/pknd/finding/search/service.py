@@ -114,7 +114,8 @@ class Queries:
         if rerank_timing is RerankTiming.RESUME and (resume := self._paused_queries.get(request)):
             yield QueryUpdate(await resume(), final=True)
             return
-        started_at, recipients = self._env.monotonic(), self.choose_recipients(request.scope, request.circle)
+        started_at = self._env.monotonic()
+        recipients = self.choose_recipients(request.scope, request.circle)
         state, local_hits = await self._search_locally(request, is_local_only=not (peers := recipients.peers))
         planner = FanOut(
             request.limit, {cid: rank.score for cid, rank in state.ranks.items()}, recipients.budget
@@ -138,7 +139,8 @@ class Queries:
                 limit=hits_to_collect(state.embedding, request.limit),
             )
             # The timeout starts here, since loading a model must not use up the peers' time.
-            asked_at_ms, is_changed = self._env.monotonic() * 1000, True
+            asked_at_ms = self._env.monotonic() * 1000
+            is_changed = True
             effects = planner.start(recipients.candidates(state, request.limit, fan_out), asked_at_ms)
             with closing(fan_out):
                 while True:
@@ -150,7 +152,8 @@ class Queries:
                         break
                     if is_changed and not fan_out.has_unread:
                         yield QueryUpdate(await build_result(state, local_hits), final=False)
-                        local_hits, is_changed = None, False
+                        local_hits = None
+                        is_changed = False
                     wait_ms = DEFAULT_TIMEOUT_MS if has_default_timeout and not state.ranks else timeout_ms
                     effects = await self._wait_for_effects(planner, state, fan_out, asked_at_ms + wait_ms)
         if (state.parsed_query.corrections or any(state.peer_claims.values())) and fan_out.parts:
@@ -207,11 +210,13 @@ class Queries:
         question, problem = (
             (None, "") if request.words_only else await self._meaning.embed_query(request.query)
         )
-        view, holders = self._people.view, self._holders()
+        view = self._people.view
+        holders = self._holders()
         # Before the search, which misses the items that arrive while it runs.
         arriving = self._are_items_arriving()
         # Cache texts and comparisons of sketches, since both are needed again to show the hits.
-        text_of, variants = cached_text_loader(self._text_of), Variants()
+        text_of = cached_text_loader(self._text_of)
+        variants = Variants()
         is_typing = request.words_only and request.query.endswith("*")
         spare_matches = (
             max(0 if is_typing else SPARE_MATCHES, request.limit // 4)
@@ -236,9 +241,12 @@ class Queries:
                 parsed_query, item_filter, limit, rescore=not is_typing, in_comments=True, embedding=question
             )
             state = QueryState(parsed_query.query, local.statistics, None, item_filter, parsed_query)
-            state.compound_docs, state.comments = local.compound_docs, local.comments
-            state.text_of, state.variants = text_of, variants
-            state.embedding, state.meaning_problem = question, problem
+            state.compound_docs = local.compound_docs
+            state.comments = local.comments
+            state.text_of = text_of
+            state.variants = variants
+            state.embedding = question
+            state.meaning_problem = problem
             state.items_arriving = arriving or has_unindexed(db)
             state.solved = {
                 hit.stored.record.item_id for hit in local.hits if is_solved(db, hit.stored, view)
@@ -278,7 +286,8 @@ class Queries:
                 return planner.tick(self._env.monotonic() * 1000)
             fan_out.give_up()
             return planner.stop()
-        device, now = connection.peer.device, self._env.monotonic() * 1000
+        device = connection.peer.device
+        now = self._env.monotonic() * 1000
         if part is None:
             return planner.failed(device, now)
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
@@ -331,7 +340,8 @@ class Queries:
 
 def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
     """Prepare a query for peers: stem its words in all languages of sketches, without local expansions."""
-    query, plain = state.query, parse_query(state.query.text, STEMMERS)
+    query = state.query
+    plain = parse_query(state.query.text, STEMMERS)
     state.sent_to_peers = sent_part(
         plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)
     )

@@ -55,7 +55,8 @@ async def _retry_unquoted(request: QueryRequest, first: QueryResult, run_query: 
     if not (phrases := parse_query(words, ()).phrases):
         return first
     other_word_count = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
-    is_question, unquoted = other_word_count >= _MIN_OTHER_WORDS, without_phrases(request.query)
+    is_question = other_word_count >= _MIN_OTHER_WORDS
+    unquoted = without_phrases(request.query)
     if not is_question:
         request = replace(request, scope=Scope.LOCAL, limit=1)
     second = await final_result(run_query(replace(request, query=unquoted)))

@@ -38,7 +38,8 @@ class _Linear:
 
 class _LayerNorm:
     def __init__(self, tensors: TensorFile, name: str, epsilon: float) -> None:
-        self._weight, self._bias = tensors.read_matrix(f"{name}.weight"), tensors.read_matrix(f"{name}.bias")
+        self._weight = tensors.read_matrix(f"{name}.weight")
+        self._bias = tensors.read_matrix(f"{name}.bias")
         self._mean_weights = np.full(len(self._weight), 1 / len(self._weight), np.float32)
         self._epsilon = epsilon
 
@@ -53,7 +54,8 @@ class _LayerNorm:
 
 class _EncoderLayer:
     def __init__(self, tensors: TensorFile, name: str, config: Mapping[str, Any]) -> None:
-        self._head_count, epsilon = config["num_attention_heads"], config["layer_norm_eps"]
+        self._head_count = config["num_attention_heads"]
+        epsilon = config["layer_norm_eps"]
         # With log2(e) in the queries, the softmax can use the quicker exp2.
         scale = math.sqrt(self._head_count / config["hidden_size"]) * math.log2(math.e)
         self._query = _Linear(tensors, f"{name}.attention.self.query", scale)

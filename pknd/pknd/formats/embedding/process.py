@@ -45,7 +45,8 @@ class _Model:
 
     def answer(self, request: bytes) -> bytes:
         tokenised = [self._tokenise_text(title, sentences) for title, *sentences in json.loads(request)]
-        counts, vectors = [], []
+        counts = []
+        vectors = []
         for (_, ends), tokens in zip(tokenised, self._bert([ids for ids, _ in tokenised]), strict=True):
             counts.append(len(ends))
             vectors.append(tokens[:, 0] if self._uses_cls_pooling else tokens.mean(axis=1))

@@ -54,7 +54,8 @@ def _keep_markup_in_url(state: StateInline, silent: bool) -> bool:
 
 def _link_addresses(state: StateCore) -> None:
     for inline in (token for token in state.tokens if token.children):
-        children, is_in_link = list[Token](), False
+        children = list[Token]()
+        is_in_link = False
         for token in inline.children or ():
             tag = token.content if token.type == "html_inline" else ""
             if token.type == "link_open" or isLinkOpen(tag):

@@ -42,9 +42,11 @@ def extract_section(rendered: str, name: str) -> str | None:
     Return None if nothing has the anchor. The result is not sanitized yet.
     """
     open_tags: list[re.Match[str]] = []
-    previous, depth = slice(0), 0
+    previous = slice(0)
+    depth = 0
     for tag in _TAG.finditer(rendered):
-        is_end, element = tag[1], tag[2]
+        is_end = tag[1]
+        element = tag[2]
         if element in _BLOCK_ELEMENTS and not is_end:
             open_tags.append(tag)
         elif element in _BLOCK_ELEMENTS and open_tags:

@@ -46,7 +46,8 @@ def _parse_diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool
     if not silent:
         fence = state.push("fence", "code", 0)
         fence.info, fence.content = "mermaid", state.getLines(line + 1, last, state.sCount[line], True)
-        fence.map, state.line = [line, last + 1], last + 1
+        fence.map = [line, last + 1]
+        state.line = last + 1
     return True
 
 
@@ -54,9 +55,11 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
     """Read a callout between `:::tip` and `:::`, or between `{% hint %}` and `{% endhint %}`."""
     text = _line_text(state, line)
     if hint := _GITBOOK_HINT.fullmatch(text):
-        kind, title = hint[1] or "info", ""
+        kind = hint[1] or "info"
+        title = ""
     elif (colons := COLON_CALLOUT.fullmatch(text)) and colons[1].lower() in CALLOUT_TONES:
-        kind, title = colons[1], colons[2] or colons[3] or ""
+        kind = colons[1]
+        title = colons[2] or colons[3] or ""
     else:
         return False
     if (
@@ -67,16 +70,19 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
     if silent:
         return True
     opening = state.push("admonition_open", "", 1)
-    opening.meta, opening.content = {"tag": kind}, title
+    opening.meta = {"tag": kind}
+    opening.content = title
     opening.markup = "???" if kind in ("details", "spoiler") else ""
     if hint:
         _add_text_beside_tag(state, hint[2])
-    line_max, state.lineMax = state.lineMax, last
+    line_max = state.lineMax
+    state.lineMax = last
     state.md.block.tokenize(state, line + 1, last)
     if hint and last > line:
         _add_text_beside_tag(state, _line_text(state, last))
     state.push("admonition_close", "", -1)
-    state.lineMax, state.line = line_max, last + 1
+    state.lineMax = line_max
+    state.line = last + 1
     return True
 
 
@@ -88,7 +94,8 @@ def _add_text_beside_tag(state: StateBlock, text: str) -> None:
 
 def _find_closing_line(state: StateBlock, first: int, end: int, *, is_hint: bool) -> int | None:
     """Find the line that closes a callout, skipping code and nested callouts."""
-    depth, fence = 0, ""
+    depth = 0
+    fence = ""
     for line in range(first, end):
         text = _line_text(state, line)
         if text and state.sCount[line] < min(state.blkIndent, state.sCount[first]):
@@ -112,7 +119,8 @@ def _line_text(state: StateBlock, line: int) -> str:
 
 def _unify_callouts(state: StateCore) -> None:
     """Rewrite the tokens of callouts in every syntax so that they render as the same HTML elements."""
-    tokens, index = state.tokens, 0
+    tokens = state.tokens
+    index = 0
     open_tokens: list[Token] = []
     while index < len(tokens):
         token = tokens[index]
@@ -155,7 +163,8 @@ def _open_callout(token: Token, kind: str, title: str, fold: str) -> list[Token]
 
     If `fold` is "-" the callout is collapsible and starts closed, and if it is "+" it starts open.
     """
-    tone, name = CALLOUT_TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
+    tone = CALLOUT_TONES.get(kind.lower(), "note")
+    name = kind.replace("-", " ").capitalize()
     token.tag = "details" if fold else "blockquote"
     token.attrs = {"class": f"callout callout-{tone}", **({"open": ""} if fold == "+" else {})}
     # Colour alone would not tell every reader that this is a warning.

@@ -18,7 +18,8 @@ from pkn_protocol.text.conflicts import (
 )
 
 EMPTY_WORDING_HTML = "<p><em>(nothing)</em></p>"
-FRAME_START, SIDE_START = '<div class="callout-wordings">', '<div class="callout-wording">'
+FRAME_START = '<div class="callout-wordings">'
+SIDE_START = '<div class="callout-wording">'
 _BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
 
 
@@ -53,7 +54,9 @@ def render_with_frames(text: str, render: Callable[[str], str], task_mark: str =
 
     This suits formats whose lines do not depend on each other.
     """
-    lines, parts, next_line = split_lines(text), list[str](), 0
+    lines = split_lines(text)
+    parts = list[str]()
+    next_line = 0
 
     def render_lines(numbers: Sequence[int]) -> str:
         piece = "".join(lines[index] for index in numbers)

@@ -85,7 +85,9 @@ def _split_at_conflicts(
         if token.type in _HEAD_LINES and token.map
         for index in range(*token.map)[1:]
     }
-    outer_lines, wordings, next_line = list[_Line](), [], 0
+    outer_lines = list[_Line]()
+    wordings = []
+    next_line = 0
     for number, (conflict, (begin, end)) in enumerate(zip(conflicts, spans, strict=True)):
         start_block, end_block = block_by_line.get(begin), block_by_line.get(end)
         head = _reopening_lines(sample, start_block, begin)
@@ -147,7 +149,9 @@ def _sample_text(
 
     Return the lines, and the range of lines of each chosen wording.
     """
-    sample, spans, next_line = list[str](), [], 0
+    sample = list[str]()
+    spans = []
+    next_line = 0
     for conflict in conflicts:
         sample += lines[next_line : conflict.begin]
         wording = max(conflict.wordings, key=len)

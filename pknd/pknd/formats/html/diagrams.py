@@ -46,7 +46,8 @@ class DiagramRenderer:
 
     def draw_diagrams(self, rendered: str) -> str:
         """Replace the diagrams in HTML by pictures. A diagram that fails shows the reason and its source."""
-        seconds_left, chars_left = self._timeout_s, _MAX_PICTURE_CHARS
+        seconds_left = self._timeout_s
+        chars_left = _MAX_PICTURE_CHARS
 
         def replace_block(block: re.Match[str]) -> str:
             nonlocal seconds_left, chars_left
@@ -61,7 +62,8 @@ class DiagramRenderer:
                     return _fallback_html(source, "pkn cannot draw diagrams on this computer")
                 started_at = time.perf_counter()
                 try:
-                    diagram_html, expires_at = self._draw(source), math.inf
+                    diagram_html = self._draw(source)
+                    expires_at = math.inf
                 except WorkerFailed:
                     diagram_html = _fallback_html(source, "it takes too much time or memory")
                     expires_at = time.perf_counter() + _RETRY_SECONDS

@@ -37,7 +37,8 @@ _BLOCK_ELEMENTS = frozenset(
     | {"table", "caption", "colgroup", "col", "thead", "tbody", "tfoot", "tr", "th", "td", "figure"}
     | {"figcaption", "div", "section", "details", "summary", "article", "aside", "header", "footer", "nav"}
 )
-_ADDED, _REMOVED = "ins", "del"
+_ADDED = "ins"
+_REMOVED = "del"
 
 
 class _Word(NamedTuple):
@@ -72,7 +73,8 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
     parts = []
     for number, (is_changed, run) in enumerate(runs):
         # One block beside each change shows where it is.
-        first, last = int(number > 0), len(run) - int(number < len(runs) - 1)
+        first = int(number > 0)
+        last = len(run) - int(number < len(runs) - 1)
         if not is_changed and last - first >= _MIN_FOLDED_BLOCKS:
             folded = "".join(run[first:last])
             run[first:last] = [f'<details class="same"><summary>Unchanged text</summary>{folded}</details>']
@@ -82,7 +84,8 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
 
 def mark_wording_differences(sanitized: Markup) -> Markup:
     """Mark in each side of a two-sided conflict the words that the other side does not have. It blocks."""
-    comparison, parts = _Comparison(shows_removals=False), []
+    comparison = _Comparison(shows_removals=False)
+    parts = []
     for node in _parse_nodes(sanitized):
         sides = (
             [child for child in node.children if child.start_tag == SIDE_START]
@@ -214,7 +217,8 @@ class _Comparison:
 
     def diff_blocks(self, old: Sequence[_Node], new: Sequence[_Node]) -> Iterator[tuple[str, bool]]:
         """Yield the HTML of each block, and whether it has changed."""
-        before, after = _group_blocks(old), _group_blocks(new)
+        before = _group_blocks(old)
+        after = _group_blocks(new)
         # Headings of equal words are numbered, so an id may change by itself.
         old_html, new_html = ([_without_ids(block.html) for block in side] for side in (before, after))
         for is_same, old_range, new_range in self._match_runs(old_html, new_html):
@@ -230,14 +234,18 @@ class _Comparison:
         kinds = [_block_kind(block) for block in before]
         old_words = [_word_set(block) for block in before]
         for number, block in enumerate(after):
-            words, kind, best_similarity, match = _word_set(block), _block_kind(block), 0.0, None
+            words = _word_set(block)
+            kind = _block_kind(block)
+            best_similarity = 0.0
+            match = None
             for index in range(next_old, len(before)):
                 if not self._try_spend(len(words) + 1):
                     break
                 if kinds[index] == kind:
                     similarity = 2 * len(words & old_words[index]) / (len(words) + len(old_words[index]) or 1)
                     if similarity >= _MIN_SIMILARITY and similarity > best_similarity:
-                        best_similarity, match = similarity, index
+                        best_similarity = similarity
+                        match = index
             # A cell keeps its column, and a list its place, whatever they say now.
             is_counterpart = (
                 is_same_count and next_old <= number and before[number].start_tag == block.start_tag
@@ -263,8 +271,11 @@ class _Comparison:
         if new.name:
             inner = "".join(html for html, _ in self.diff_blocks(old.children, new.children))
             return f"{_expanded_start_tag(new)}{inner}{new.end_tag}"
-        before, after = list(_split_words(old.children)), list(_split_words(new.children))
-        parts, removed, added = [], list[_Word](), list[_Word]()
+        before = list(_split_words(old.children))
+        after = list(_split_words(new.children))
+        parts = []
+        removed = list[_Word]()
+        added = list[_Word]()
         runs = list(self._match_runs(before, after))
         for number, (is_same, old_range, new_range) in enumerate(runs):
             # A space between two changes is easier to read as a part of them.
@@ -275,7 +286,8 @@ class _Comparison:
                     _render_words(added, _ADDED),
                     _render_words(after[new_range]),
                 ]
-                removed, added = [], []
+                removed = []
+                added = []
             else:
                 removed += before[old_range] if self._shows_removals else []
                 added += after[new_range]
@@ -291,7 +303,8 @@ class _Comparison:
             (index for index in range(min_length - head) if old[-1 - index] != new[-1 - index]),
             min_length - head,
         )
-        old_middle, new_middle = old[head : len(old) - tail], new[head : len(new) - tail]
+        old_middle = old[head : len(old) - tail]
+        new_middle = new[head : len(new) - tail]
         if head:
             yield True, slice(head), slice(head)
         if old_middle and new_middle and self._try_spend(len(old_middle) * len(new_middle)):

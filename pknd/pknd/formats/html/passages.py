@@ -64,12 +64,15 @@ def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> Highligh
 
     The keys of `quotes` must be safe in HTML.
     """
-    parts, end_indexes = _TAG.split(str(sanitized)), dict[int, int]()
+    parts = _TAG.split(str(sanitized))
+    end_indexes = dict[int, int]()
     nodes = list(_walk_text_parts(parts, end_indexes))
     passages = QuotableText("".join(part_text for _, part_text, _ in nodes))
     located = sorted((span, name) for name, quote in quotes.items() if (span := passages.find(quote)))
     pending = [(passages.to_compact_span(span), name) for span, name in reversed(located)]
-    threads, active, offset = defaultdict[_OpenElement, list[str]](list), list[tuple[Span, str]](), 0
+    threads = defaultdict[_OpenElement, list[str]](list)
+    active = list[tuple[Span, str]]()
+    offset = 0
     for index, part_text, ancestors in nodes:
         if index % 2:
             continue
@@ -142,7 +145,8 @@ def _highlight_spans(text: str, start: int, spans: list[tuple[Span, str]]) -> st
         )
         for span, name in spans
     ]
-    cuts, pieces = sorted({0, len(text), *(offset for *bounds, _ in ranges for offset in bounds)}), []
+    cuts = sorted({0, len(text), *(offset for *bounds, _ in ranges for offset in bounds)})
+    pieces = []
     for begin, end in pairwise(cuts):
         piece = html.escape(text[begin:end], quote=False)
         names = " ".join(f"thread-{name}" for first, last, name in ranges if first <= begin and end <= last)

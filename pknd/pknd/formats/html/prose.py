@@ -58,7 +58,8 @@ def _parse_east_asian_emphasis(state: StateInline, silent: bool) -> bool:
 
     The package mdit-py-cjk-friendly leaves out Korean, and patches the parser's classes.
     """
-    begin, old_count = state.pos, len(state.delimiters)
+    begin = state.pos
+    old_count = len(state.delimiters)
     if state.src[begin] not in "*~":
         return False
     if not (emphasis.tokenize(state, silent) or strikethrough.tokenize(state, silent)):

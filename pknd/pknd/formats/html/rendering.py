@@ -174,7 +174,8 @@ def _render_wiki_link(
     self: RendererHTML, tokens: Sequence[Token], index: int, options: OptionsDict, env: EnvType
 ) -> str:
     token = tokens[index]
-    target, label = html.escape(token.meta["target"]), html.escape(token.content)
+    target = html.escape(token.meta["target"])
+    label = html.escape(token.content)
     name = token.meta["target"][2:-2].partition("|")[0]
     if name.startswith("#"):
         return f'<a href="{target}">{label.removeprefix("#")}</a>'
@@ -293,7 +294,8 @@ def _add_captions(state: StateCore) -> None:
         elif _is_meaningful_alt(alt_text, str(picture.attrs["src"])):
             caption = [Token("text", "", 0, content=alt_text)]
         elif " " in alt_text and not _FILE_SUFFIX.search(alt_text):
-            caption, picture.children = picture.children or [], []
+            caption = picture.children or []
+            picture.children = []
             if caption and (size := _TRAILING_SIZE.search(caption[-1].content)):
                 caption[-1].content = caption[-1].content[: size.start()]
                 picture.children = [Token("text", "", 0, content=size[0])]
@@ -359,7 +361,8 @@ def parse_container(state: StateBlock, line: int, end: int, silent: bool) -> boo
     opening = state.push("html_block", "", 0)
     opening.content = f"<p><strong>{html.escape(tab[1])}</strong></p>" if tab else text
     state.line = line + 1
-    first, indent = state.skipEmptyLines(state.line), state.blkIndent
+    first = state.skipEmptyLines(state.line)
+    indent = state.blkIndent
     if first < end and state.sCount[first] > state.sCount[line]:
         state.blkIndent = min(state.sCount[first], state.sCount[line] + 4)
         state.level += 1

@@ -253,7 +253,8 @@ async def _read_response(
     moved_to: URL | None,
     sink: BodySink | None,
 ) -> FetchResult:
-    host, headers = response.url.host or "", response.headers
+    host = response.url.host or ""
+    headers = response.headers
     media_type = _safe_header_value(response.content_type) or "application/octet-stream"
     data = None
     if response.status != 304:

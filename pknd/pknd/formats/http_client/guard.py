@@ -28,7 +28,8 @@ class NetworkGuard:
 
     def begin_request(self, url: URL) -> None:
         """Set the networks that the next request may enter. After the internet, no private one may follow."""
-        self._host, self.refusal = url.host or "", None
+        self._host = url.host or ""
+        self.refusal = None
         self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
         if scope_of_host(self._host, self._intranet) is NetworkScope.INTERNET:
             # A public name's owner can point it at any machine. Only a certificate proves that it is theirs.

@@ -56,7 +56,8 @@ def check_resumed_range(headers: Mapping[str, str], sink: BodySink) -> None:
     Raises:
         OtherVersion: it is not.
     """
-    content_range, version = _CONTENT_RANGE.fullmatch(headers.get("Content-Range", "")), sink.version
+    content_range = _CONTENT_RANGE.fullmatch(headers.get("Content-Range", ""))
+    version = sink.version
     if content_range is None or version is None:
         raise OtherVersion
     first, last, size = map(int, content_range.groups())

@@ -54,7 +54,8 @@ def with_login(url: URL, source: str | None) -> URL:
 
 def _resolve_url(base: URL, reference: str) -> URL | None:
     try:
-        normalised, parts = URL(reference), urlsplit(reference)
+        normalised = URL(reference)
+        parts = urlsplit(reference)
         has_dots = normalised.absolute and not {".", ".."}.isdisjoint(parts.path.split("/"))
         exact = URL.build(
             scheme=normalised.scheme,

@@ -12,7 +12,9 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.base.worker import Pipes, Worker, WorkerFailed
 
-CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE = "config.json", "tokenizer.json", "model.safetensors"
+CONFIG_FILE = "config.json"
+TOKENIZER_FILE = "tokenizer.json"
+WEIGHTS_FILE = "model.safetensors"
 FAILED, PROGRESS = b"F", b"P"
 """Kinds of message from the child processes: an error for the user, and a count of received bytes."""
 _DOWNLOAD_TIMEOUT_SECONDS = 12 * 3600.0

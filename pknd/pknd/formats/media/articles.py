@@ -88,12 +88,14 @@ def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
 
 def _prune(document: Element, weights: Counter[Element]) -> None:
     """Drop elements without prose: all outside the article, and menus and the like inside it."""
-    core, threshold = document, _CORE_SHARE * weights[document]
+    core = document
+    threshold = _CORE_SHARE * weights[document]
     while core.tag != "article" and (inner := [child for child in core if weights[child] > threshold]):
         if inner[0].tag in _TEXT_BLOCKS:
             break
         core = inner[0]
-    ancestors, pending = set(core.iterancestors()), [(document, False)]
+    ancestors = set(core.iterancestors())
+    pending = [(document, False)]
     while pending:
         parent, is_inside = pending.pop()
         is_inside = is_inside or parent is core or parent.tag in _TEXT_BLOCKS

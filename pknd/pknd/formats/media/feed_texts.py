@@ -62,13 +62,16 @@ def html_to_markdown(source: str, base: str) -> str:
 
 
 def _media_to_link(element: Element) -> None:
-    label, source = (element.get("alt") or "").strip() or _MEDIA_LABELS[element.tag], element.get("src")
+    label = (element.get("alt") or "").strip() or _MEDIA_LABELS[element.tag]
+    source = element.get("src")
     element.tag = "span"
     if source:
         # Within a link, the label replaces the picture.
         is_linked = next(element.iterancestors("a"), None) is not None
         link = element.makeelement("span" if is_linked else "a", href=source)
-        element.text, link.text, link.tail = " ", label, " "
+        element.text = " "
+        link.text = label
+        link.tail = " "
         element.insert(0, link)
 
 

@@ -113,10 +113,8 @@ def _parse_xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
                 entry, transcripts=_transcript_urls(raw_entry, parsed.feed.get("language") or "", address)
             )
         )
-    older, moved_to = (
-        skipped + len(parsed.entries) - len(converted),
-        absolute_url(parsed.feed.get("itunes_new-feed-url"), address),
-    )
+    older = skipped + len(parsed.entries) - len(converted)
+    moved_to = absolute_url(parsed.feed.get("itunes_new-feed-url"), address)
     return FeedFacts(True, _clean_title(parsed.feed), base, tuple(converted), (), older, moved_to)
 
 

@@ -9,8 +9,16 @@ from contextlib import suppress
 from pknd.formats.capture.traces.changes import BadFormat, ReadAt
 from pknd.formats.media.facts import Facts
 
-_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO = 0x18538067, 0x1549A966, 0x1654AE6B, 0xAE, 0xE0
-_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT = 0x2AD7B1, 0x4489, 0x7BA9, 0xB0, 0xBA
+_SEGMENT = 0x18538067
+_INFO = 0x1549A966
+_TRACKS = 0x1654AE6B
+_TRACK = 0xAE
+_VIDEO = 0xE0
+_SCALE = 0x2AD7B1
+_DURATION = 0x4489
+_TITLE = 0x7BA9
+_WIDTH = 0xB0
+_HEIGHT = 0xBA
 _CLUSTER = 0x1F43B675
 _MAX_ELEMENTS = 4096
 _MAX_TEXT_BYTES = 4096

@@ -95,7 +95,8 @@ def _recording_facts(file: BinaryIO, size: int) -> Facts:
     width = height = duration = None
     if is_box_format(head):
         width, height, duration = _mp4_size_and_duration(read, size)
-    title, cover = "", False
+    title = ""
+    cover = False
     # A recording without readable tags still plays, and is called by its file name.
     with suppress(TinyTagException):
         file.seek(0)

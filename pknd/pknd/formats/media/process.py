@@ -24,7 +24,9 @@ from pkn_system import system
 from pknd.base.worker import Pipes
 from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
-READ, BYTES, FAILED = b"R", b"B", b"F"
+READ = b"R"
+BYTES = b"B"
+FAILED = b"F"
 BYTE_RANGE = struct.Struct(">QI")
 MAX_MEMORY_BYTES = 512 * 1024 * 1024
 TIMEOUT_SECONDS = 20

@@ -121,7 +121,8 @@ class MediaReader:
 
     def send_request(self, request: dict[str, object], read: RangeReader, size: int) -> bytes | None:
         """Send a request about a file and return the reply, which is None or empty on failure. Blocking."""
-        media_type, failures = str(request.get("type")), itertools.count()
+        media_type = str(request.get("type"))
+        failures = itertools.count()
 
         def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:
             if message_kind == FAILED:

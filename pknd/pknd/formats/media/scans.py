@@ -20,7 +20,8 @@ _PDF_RENDER_SCALE = 300 / 72
 _TARGET_LETTER_PIXELS = 26
 _MAX_SIDE_PIXELS = 32_000
 """tesseract counts pixels in 16 bits."""
-_SHARP, _SMOOTH = Image.Resampling.NEAREST, Image.Resampling.BICUBIC
+_SHARP = Image.Resampling.NEAREST
+_SMOOTH = Image.Resampling.BICUBIC
 
 
 def flag_scanned_pages(file: BinaryIO, media_type: str) -> bytes:

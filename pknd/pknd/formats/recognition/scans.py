@@ -59,7 +59,9 @@ class Tesseract:
     """
 
     def __init__(self, runner: ProgramRunner, reader: MediaReader, languages: Sequence[str]) -> None:
-        self._runner, self._reader, requested_packs = runner, reader, language_packs_for(languages)
+        self._runner = runner
+        self._reader = reader
+        requested_packs = language_packs_for(languages)
         if (program := find_program("tesseract", "Tesseract-OCR", "Programs/Tesseract-OCR")) is None:
             raise MissingDependency(
                 "scans and pictures need the program tesseract", install_command("tesseract", requested_packs)
@@ -94,7 +96,8 @@ class Tesseract:
             raise RecognitionFailed("it is damaged, encrypted, or of an unknown format")
         min_coverage = _GOOD_PRINT_COVERAGE if media_type in (PDF, "image/tiff") else _GOOD_COVERAGE
         for pages_done, page in enumerate(pages, 1):
-            first, end = page * POSITIONS_PER_PAGE, (page + 1) * POSITIONS_PER_PAGE
+            first = page * POSITIONS_PER_PAGE
+            end = (page + 1) * POSITIONS_PER_PAGE
             if not start < end <= (stop or end):
                 continue
             render = partial(self._reader.render_page, media_type, read, size, page)
@@ -130,7 +133,8 @@ class Tesseract:
         if first.is_good(min_coverage) and (first.coverage >= _GOOD_COVERAGE or not first.estimate_skew()):
             return
         # tesseract itself reads lines that run down the page, so a rotation by 180 degrees fixes most pages.
-        skew, seems_rotated = first.estimate_skew(), bool(first.words) and not first.is_legible
+        skew = first.estimate_skew()
+        seems_rotated = bool(first.words) and not first.is_legible
         for rotation in (180, 0, 90, 270) if seems_rotated else (0, 180, 90, 270):
             if (prepared := render(skew + rotation, first.letter_height)) is None:
                 return

@@ -84,12 +84,10 @@ def _transcribe_tracks(
     command = (
         f"{_INPUT_OPTIONS} -filter_complex_threads 1 -filter_complex {graph} -vn {time_range} -f s16le pipe:1"
     )
-    window_bytes, samples, sample_offset, is_silent = (
-        2 * SAMPLE_RATE * WINDOW_SECONDS,
-        b"",
-        start * SAMPLE_RATE,
-        True,
-    )
+    window_bytes = 2 * SAMPLE_RATE * WINDOW_SECONDS
+    samples = b""
+    sample_offset = start * SAMPLE_RATE
+    is_silent = True
     with runner.start([ffmpeg, *command.split()], _streamable_chunks(read, size)) as output:
         while samples := samples + _mix_to_mono(output.read(2 * (window_bytes - len(samples)))):
             is_silent = is_silent and np.frombuffer(samples, "<i2").max() <= _MAX_SILENT_AMPLITUDE
@@ -102,7 +100,8 @@ def _transcribe_tracks(
                 (sample_offset + count) // SAMPLE_RATE,
                 reply[SAMPLE_COUNT_BYTES:],
             )
-            samples, sample_offset = samples[2 * count :], sample_offset + count
+            samples = samples[2 * count :]
+            sample_offset = sample_offset + count
     if is_silent and not (start or stop):
         raise RecognitionFailed("its sound is silent")
 

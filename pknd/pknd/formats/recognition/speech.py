@@ -79,7 +79,8 @@ class Whisper:
     """Client of the process that runs a Whisper model. The process ends when it is idle."""
 
     def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path) -> None:
-        self._runner, self._ffmpeg = runner, ffmpeg
+        self._runner = runner
+        self._ffmpeg = ffmpeg
         self._has_succeeded = False
         self.worker = Worker(
             "pknd.formats.recognition.whisper",
@@ -96,7 +97,8 @@ class Whisper:
 
         Raise `RecognitionFailed`, `NoSound` or `ModelError` on failure.
         """
-        end, problems = start, list[str]()
+        end = start
+        problems = list[str]()
         results = transcribe_windows(
             self._runner, self._ffmpeg, read, size, start, stop, self._transcribe, problems.append
         )

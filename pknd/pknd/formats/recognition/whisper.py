@@ -30,7 +30,8 @@ from pknd.formats.recognition.timestamps import measure_finished_part
 
 _MAX_MEMORY_BYTES = 6 * 1024**3
 """Address space, which also suffices for a large model."""
-_FRAME_SAMPLES, _HOP_SAMPLES = 400, 160
+_FRAME_SAMPLES = 400
+_HOP_SAMPLES = 160
 _MAX_SILENT_AMPLITUDE = 1e-3
 """Sound that never exceeds this share of the full scale is not given to the model."""
 _MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4

@@ -46,7 +46,8 @@ def plan_folder_move(
     db: sqlite3.Connection, typed_path: str, request: ReadersRequest, view: PeopleView
 ) -> FolderMove:
     """Plan the move of the folder at `typed_path`, with its items. Raise DomainError if it cannot move."""
-    source, target = find_managed_circle(view, request.circle or "").id, find_audience(view, request.audience)
+    source = find_managed_circle(view, request.circle or "").id
+    target = find_audience(view, request.audience)
     if target not in view.circles or target == source:
         raise DomainError(ErrorCode.BAD_REQUEST, "a folder can only go to another team", "name one of yours")
     if request.kind is not None:
@@ -57,10 +58,8 @@ def plan_folder_move(
     # The names of its parent folders belong to the old circle, so they are not copied.
     new_path = TOP + split_path(path)[1] if request.folder is None else checked_folder(request.folder)
     folder = FolderMove(source, target, path, new_path, (), {})
-    source_items, target_items = (
-        _list_folder_items(db, source, path),
-        _list_folder_items(db, target, folder.new_path),
-    )
+    source_items = _list_folder_items(db, source, path)
+    target_items = _list_folder_items(db, target, folder.new_path)
     if not source_items and not target_items:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the team has no folder "{path[1:]}"')
     target_paths = {state.item: folder.target_path(state.path) for state in source_items}
@@ -89,10 +88,8 @@ def plan_folder_settings(
     settings = {}
     for path in sorted(paths):
         if (new_path := folder.target_path(path)) != TOP:
-            source_setting, target_setting = (
-                folder_setting_of(db, folder.source, path),
-                folder_setting_of(db, folder.target, new_path),
-            )
+            source_setting = folder_setting_of(db, folder.source, path)
+            target_setting = folder_setting_of(db, folder.target, new_path)
             # The moved folder gets new siblings, so its old sort position does not apply.
             rank = None if path == folder.path or target_setting.rank else source_setting.rank
             settings[folder.target, new_path] = Placement(

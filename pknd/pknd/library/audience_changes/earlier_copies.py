@@ -57,7 +57,8 @@ def find_copies(
             state.is_trashed and state.trash.author == view.me and not state.ended
         )
 
-    originals, copies = {source_hash_of_copy(item): item for item in target_paths}, dict[Cid, EarlierCopy]()
+    originals = {source_hash_of_copy(item): item for item in target_paths}
+    copies = dict[Cid, EarlierCopy]()
     rows = db.execute(
         "SELECT record.id, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
         " WHERE circle = ? AND +shown AND source_hash NOT NULL"

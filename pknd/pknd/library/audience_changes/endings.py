@@ -74,7 +74,8 @@ def draft_closing_versions(
     copies: Mapping[Cid, Record],
 ) -> list[UnsignedVersion]:
     """Draft the move notices, the annexes, and the private notes that save the deleted items' history."""
-    drafts, page = list[UnsignedVersion](), copies[plan.item.id].item_id
+    drafts = list[UnsignedVersion]()
+    page = copies[plan.item.id].item_id
     if (annexes := plan.annexes) is not None:
         drafts += annex_drafts(db, env, people, plan.item.id, page, annexes.audience)
         copied_annexes = {old_id for annex in annexes_of(db, page) for old_id in require_item_body(annex).was}

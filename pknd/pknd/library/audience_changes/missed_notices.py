@@ -47,7 +47,9 @@ class MissedNotices:
     """Service that turns the user's edits which missed a move notice into private drafts or copies."""
 
     def __init__(self, env: Environment, publisher: Publisher, erasing: ErasureService) -> None:
-        self._env, self._publisher, self._erasing = env, publisher, erasing
+        self._env = env
+        self._publisher = publisher
+        self._erasing = erasing
 
     async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
         store = self._env.store
@@ -75,10 +77,8 @@ class MissedNotices:
         if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
             return
         erasure, drafts, copies = plan
-        signed_copies, mover = (
-            await self._publisher.sign(copies),
-            erasure.state.owner or self._env.keys.author,
-        )
+        signed_copies = await self._publisher.sign(copies)
+        mover = erasure.state.owner or self._env.keys.author
 
         def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
@@ -94,11 +94,13 @@ class MissedNotices:
     ) -> tuple[Erasure, list[PrivateDraft], list[UnsignedVersion]] | None:
         if (notice := get_record(db, cid)) is None:
             return None
-        keys, state = self._env.keys, state_of(db, notice.record.item_id)
+        keys = self._env.keys
+        state = state_of(db, notice.record.item_id)
         if not (state.heads and notice.shown and notice.record.author == state.owner):
             return None
         history = load_full_history(db, state.item)
-        seen_by_mover, current_history = history.upto([cid]), history.upto(state.heads)
+        seen_by_mover = history.upto([cid])
+        current_history = history.upto(state.heads)
         own_versions = {
             version.record.id: version
             for version in load_versions(db, current_history - seen_by_mover)
@@ -107,7 +109,9 @@ class MissedNotices:
         is_undone = cid in history.ancestors_of(history.versions)
         if is_undone or not own_versions:
             return None
-        edits, drafts, copies = MissedEdits(db, self._env, state.item, ()), [], []
+        edits = MissedEdits(db, self._env, state.item, ())
+        drafts = []
+        copies = []
         for edit in find_missed_edits(history, own_versions, seen_by_mover, keys.author, keys.device):
             if successor_items(db, state.item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)

@@ -29,7 +29,8 @@ class TrustedNotes:
     async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
         """Make each item private. At the end, raise DomainError if any is still for trusted people."""
         trusted_filter = ItemFilter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
-        total, problem = (await self._people.summarise_readable()).items, ""
+        total = (await self._people.summarise_readable()).items
+        problem = ""
         versions = await self._env.store.read(lambda db: list_items(db, trusted_filter, limit=total))
         # A note takes its pictures along. The oldest goes first, so that lists keep their order.
         versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))

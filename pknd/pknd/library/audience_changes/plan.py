@@ -143,21 +143,18 @@ def plan_audience_change(
 
     `folder` is given when the item moves to another circle as part of a whole folder.
     """
-    item_id, old_audience, new_audience = (
-        version.record.item_id,
-        version.record.audience or PUBLIC,
-        find_audience(people, request.audience),
-    )
+    item_id = version.record.item_id
+    old_audience = version.record.audience or PUBLIC
+    new_audience = find_audience(people, request.audience)
     check_writer(people, new_audience)
-    kind, is_wider = (
-        ItemKind(request.kind or version.record.kind),
-        widens_audience(old_audience, new_audience, people),
-    )
+    kind = ItemKind(request.kind or version.record.kind)
+    is_wider = widens_audience(old_audience, new_audience, people)
     if kind != version.record.kind and not {kind, ItemKind(version.record.kind)} <= _TEXT_KINDS:
         raise DomainError(
             ErrorCode.CONFLICT, f"a {version.record.kind} cannot become a {kind} here", "edit it"
         )
-    state, merged = state_of(db, item_id), merged_text(db, files, version)
+    state = state_of(db, item_id)
+    merged = merged_text(db, files, version)
     by_admin = _needs_admin(db, state, new_audience, request, people)
     if state.text_merge.awaited and state.readable_versions != state.heads:
         raise DomainError(
@@ -302,7 +299,8 @@ def _plan_circle_attachments(
     """Choose the attachments to copy when a note moves to another circle, including other members'."""
     attachments = []
     for cid in dict.fromkeys(linked):
-        version, place = current_version(db, cid), place_of(db, cid)
+        version = current_version(db, cid)
+        place = place_of(db, cid)
         if version is None or place is None or not version.head or place.circle != note.circle:
             continue
         payload = require_item_body(version).payload

@@ -46,7 +46,8 @@ class RepeatedAudienceChanges:
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
         """Run the loop that recreates private items which were lost by restoring an older backup."""
-        store, read_waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
+        store = self._env.store
+        read_waiting = partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:
             if await store.read(read_waiting):

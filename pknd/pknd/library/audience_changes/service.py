@@ -94,7 +94,9 @@ class AudienceChanger:
             return await retry_on_conflict(partial(self._change_item, ref, request, set()))
 
     async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
-        store, people, now = self._env.store, self._publisher.people, self._env.now()
+        store = self._env.store
+        people = self._publisher.people
+        now = self._env.now()
         plan, parsed = await self._prepare_plan(ref, request)
         _check_scope(plan, scopes)
         if plan.audience == plan.item.audience and plan.kind == plan.item.version.record.kind:
@@ -116,9 +118,14 @@ class AudienceChanger:
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
-        store, people, now = self._env.store, self._publisher.people, self._env.now()
+        store = self._env.store
+        people = self._publisher.people
+        now = self._env.now()
         folder = await store.read(lambda db: plan_folder_move(db, path, request, people))
-        plans, moved, unmoved, up_to_date_count = [], [], [], 0
+        plans = []
+        moved = []
+        unmoved = []
+        up_to_date_count = 0
 
         async def move(item: Cid, scopes: set[object]) -> Published:
             plan, parsed = await self._prepare_plan(cid_text(item), request, folder)
@@ -185,7 +192,8 @@ class AudienceChanger:
         self, ref: str, request: ReadersRequest, folder: FolderMove | None = None
     ) -> tuple[AudienceChangePlan, ParsedContent]:
         """Plan one item's audience change, download the content to copy, and scan it for secrets."""
-        store, people = self._env.store, self._publisher.people
+        store = self._env.store
+        people = self._publisher.people
         head, state = await store.read(
             lambda db: (found := find_changeable_item(db, ref, people), state_of(db, found.record.item_id))
         )
@@ -242,14 +250,15 @@ class AudienceChanger:
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
         """Carry out a plan in one transaction. Return the new item's record and any warnings."""
         await self._fetch_old_versions(plan)
-        store, publisher, people = self._env.store, self._publisher, self._publisher.people
-        erasing, retracting = self._deleting.eraser, self._deleting.retractor
+        store = self._env.store
+        publisher = self._publisher
+        people = self._publisher.people
+        erasing = self._deleting.eraser
+        retracting = self._deleting.retractor
         leftovers = await store.read(lambda db: plan_leftover_attachments(db, plan, people))
         records, new_ids, staying_attachments = await retracting.draft_withdrawals(leftovers)
-        notes, copies = (
-            [f"{outcome.title!r} {outcome.note}" for outcome in staying_attachments.values()],
-            dict[Cid, Record](),
-        )
+        notes = [f"{outcome.title!r} {outcome.note}" for outcome in staying_attachments.values()]
+        copies = dict[Cid, Record]()
 
         def sign_copy(replaced: ReplacedItem) -> Record:
             draft = self._draft_copy(plan, replaced, new_ids)
@@ -282,7 +291,8 @@ class AudienceChanger:
     def _draft_copy(
         self, plan: AudienceChangePlan, replaced: ReplacedItem, new_ids: Mapping[Cid, Cid]
     ) -> UnsignedVersion:
-        store, people = self._env.store, self._publisher.people
+        store = self._env.store
+        people = self._publisher.people
         draft = draft_copy(store, replaced.version, plan.audience, people)
         if replaced is not plan.item:
             return replace(draft, is_attached=True).with_fields(handle=None)
@@ -304,10 +314,8 @@ class AudienceChanger:
             replaces = store.read_blocking(partial(find_replaced_ids, bases=[plan.base.record.id]))
             draft = replace(draft, item=plan.base.record.item_id, replaces=replaces)
             draft = draft.with_fields(path=None, rank=None)
-        draft, body = (
-            draft.with_fields(source=plan.source, copied=plan.source is not None),
-            require_item_body(replaced.version),
-        )
+        draft = draft.with_fields(source=plan.source, copied=plan.source is not None)
+        body = require_item_body(replaced.version)
         if (source := body.derived_from) is not None:
             origin = store.read_blocking(lambda db: get_record(db, source))
             # Only the user's own origin may be hidden from the new readers. Another author's origin also
@@ -339,7 +347,8 @@ class AudienceChanger:
         )
         deadline = self._env.monotonic() + _FETCH_SECONDS
         for version in old_versions:
-            payload, seconds_left = require_item_body(version).payload, deadline - self._env.monotonic()
+            payload = require_item_body(version).payload
+            seconds_left = deadline - self._env.monotonic()
             if version.shown and payload is not None and is_text(payload) and seconds_left > 0:
                 await self._items.contents.download(version, seconds_left)
 

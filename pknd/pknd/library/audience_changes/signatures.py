@@ -46,10 +46,8 @@ def plan_annexes(
     ]
     if not (earlier_annexes or shared_remarks(db, state, 0)):
         return None
-    is_section, members = (
-        followed_team(people.circles.get(new_audience)) is not None,
-        people.readers(source_circle.id),
-    )
+    is_section = followed_team(people.circles.get(new_audience)) is not None
+    members = people.readers(source_circle.id)
     members_with_history = {member for member in members if source_circle.has_past(member)}
     new_readers = people.readers(new_audience) - members_with_history if is_section else frozenset()
     audience = new_audience if is_section and (is_agreed or not new_readers) else PRIVATE

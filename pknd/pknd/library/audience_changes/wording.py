@@ -57,7 +57,8 @@ def describe_item_change(
     """Yield the sentences that tell the user what one item's audience change will do."""
     item = plan.item
     old_readers = describe_audience(people, item.audience)
-    title, is_copy = _format_titles([item.version]), item.fate is OriginalFate.STAYS
+    title = _format_titles([item.version])
+    is_copy = item.fate is OriginalFate.STAYS
     new_readers = _audience_with_members(people, plan.audience)
     if is_copy:
         reason = ", since others wrote on it" if has_other_authors(db, people, state_of(db, item.id)) else ""
@@ -122,10 +123,8 @@ def describe_folder_move(
     now: int,
 ) -> Iterator[str]:
     """Yield the sentences that tell the user what moving or copying a folder to another circle will do."""
-    old_readers, new_readers = (
-        describe_audience(people, folder.source),
-        _audience_with_members(people, folder.target),
-    )
+    old_readers = describe_audience(people, folder.source)
+    new_readers = _audience_with_members(people, folder.target)
     new_items = [plan.item for plan in plans if plan.base is None]
     kinds = [
         replaced.version.record.kind for replaced in new_items if not is_blank_front_page(db, replaced.id)
@@ -192,10 +191,8 @@ def _describe_updates(
 ) -> Iterator[str]:
     """Describe what happens to a folder's earlier copies, of which `up_to_date_count` need no update."""
     if updates := [(plan.item, plan.base.record.id) for plan in plans if plan.base]:
-        new_readers, titles = (
-            _audience_with_members(people, folder.target),
-            _format_titles(replaced.version for replaced, _ in updates),
-        )
+        new_readers = _audience_with_members(people, folder.target)
+        titles = _format_titles(replaced.version for replaced, _ in updates)
         yield (
             f"this updates the copies that {new_readers} has of "
             f"{count(len(updates), 'changed page')}: {titles}"
@@ -306,10 +303,8 @@ def _describe_erasure(
 ) -> Iterator[str]:
     if not (erasing_plans := [plan for plan in plans if plan.erased]):
         return
-    circle, titles = (
-        erasing_plans[0].item.audience,
-        _format_titles(plan.item.version for plan in erasing_plans),
-    )
+    circle = erasing_plans[0].item.audience
+    titles = _format_titles(plan.item.version for plan in erasing_plans)
     records = [
         record
         for plan in erasing_plans
@@ -376,7 +371,8 @@ def _describe_suggestions(
 
 
 def _audience_with_members(people: PeopleView, audience: str) -> str:
-    name, members = describe_audience(people, audience), _format_names(people, people.readers(audience))
+    name = describe_audience(people, audience)
+    members = _format_names(people, people.readers(audience))
     return name if members in ("", name) else f"{name} ({members})"
 
 
@@ -422,7 +418,8 @@ def _describe_history_fate(
         fate = "not go along" if item.fate is OriginalFate.RETRACTED else "be deleted for all readers"
         lines.append(f"{history_text} will {fate}; you keep the wording in a private note")
     for version in (item.version, *earlier_notices(db, item.id)):
-        cid, audience = version.record.item_id, version.record.audience or PUBLIC
+        cid = version.record.item_id
+        audience = version.record.audience or PUBLIC
         if cid not in plan.retracted and (history_text := describe_history(db, [cid], now)):
             lines.append(
                 f"{history_text} will stay behind, for {describe_audience(people, audience)} as before"

@@ -65,7 +65,8 @@ class FingerprintIndex(Generic[_T]):
         """Return the values of the indexed texts that are nearly the same as `text`."""
         if not text or not self._texts_by_hash:
             return []
-        hashes, matches = set(_phrase_hashes(text)), []
+        hashes = set(_phrase_hashes(text))
+        matches = []
         for number, hits in Counter(
             text_number for phrase_hash in hashes for text_number in self._texts_by_hash.get(phrase_hash, ())
         ).items():

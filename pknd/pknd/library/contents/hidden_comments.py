@@ -49,7 +49,9 @@ def split_hidden_comments(
     `legacy_rules` also removes everything that pkn 0.4.0 treated as a comment.
     """
     text = data.decode("utf-8", "surrogateescape")
-    shared, comments, position = bytearray(), [], 0
+    shared = bytearray()
+    comments = []
+    position = 0
     legacy_spans = legacy_comment_spans(text) if legacy_rules else []
     for begin, end in merge_spans([*comment_spans(text, media_type), *legacy_spans]):
         shared += text[position:begin].encode("utf-8", "surrogateescape")
@@ -80,7 +82,8 @@ def strip_hidden_comments(
     )
     if not comments:
         return parsed, []
-    title, excerpt = parsed.title, parsed.excerpt
+    title = parsed.title
+    excerpt = parsed.excerpt
     for _, comment in comments:
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
     if excerpt and media_type == MARKDOWN:
@@ -225,7 +228,8 @@ def _relocate_comments(insertions: Sequence[Insertion], before: bytes, after: by
 
     A comment whose line has changed goes below the nearest unchanged line above it.
     """
-    old, new = before.split(b"\n"), after.split(b"\n")
+    old = before.split(b"\n")
+    new = after.split(b"\n")
     old_starts, new_starts = ([0, *accumulate(len(line) + 1 for line in lines[:-1])] for lines in (old, new))
     line_map: dict[int, int] = {}
     with suppress(TooDifferent):

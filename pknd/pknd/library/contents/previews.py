@@ -54,12 +54,14 @@ class Media:
         self._store = store
         self.reader = reader
         self._thread = background_threads(1, "pkn-media")
-        self._metadata_cache, self._thumbnail_cache = Memo(_MAX_CACHE_ENTRIES), Memo(_MAX_CACHE_ENTRIES)
+        self._metadata_cache = Memo(_MAX_CACHE_ENTRIES)
+        self._thumbnail_cache = Memo(_MAX_CACHE_ENTRIES)
         self._layout_cache = Memo(_MAX_LAYOUTS)
 
     async def render_document(self, version: StoredRecord, *, retry_if_busy: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
-        kind, key = document_of(version.record), version.record.id
+        kind = document_of(version.record)
+        key = version.record.id
         if kind is None or kind.suffixes[0] not in STRUCTURED_SUFFIXES:
             return None
         slot: Slot[Facts] = self._layout_cache.slot(key)
@@ -209,11 +211,9 @@ def _with_recognised_words(
     """Add the recognised words of a file to the details of an item that shows it."""
     if (version := get_record(db, file)) is None:
         return detail
-    words, kind, missing = (
-        stored_words(db, version.record),
-        recognition_kind_of(version.record),
-        document.missing_text,
-    )
+    words = stored_words(db, version.record)
+    kind = recognition_kind_of(version.record)
+    missing = document.missing_text
     if not detail.spoken:
         detail = replace(detail, recognition=_recognition_outcome(read_job(db, version), words))
     if not words.parts:

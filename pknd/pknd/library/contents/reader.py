@@ -192,7 +192,8 @@ class ContentReader:
         """Yield the decrypted bytes of one range of an item's content as they arrive."""
         files = self._env.store.files
         chunk_size = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
-        begin, end = first // chunk_size, max(first // chunk_size + 1, -(-last // chunk_size))
+        begin = first // chunk_size
+        end = max(first // chunk_size + 1, -(-last // chunk_size))
         read_ahead = ReadAhead(self._env.store)
         author_lacks = False
         refetched_blocks = set[Cid]()

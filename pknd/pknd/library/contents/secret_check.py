@@ -18,7 +18,8 @@ def check_secret(path: str | None, text: str | None, audience: str) -> None:
     """Refuse to share a file or text that contains keys or passwords. Blocking."""
     if audience == PRIVATE:
         return
-    secret, name = None, "the text"
+    secret = None
+    name = "the text"
     if path is not None:
         name = format_path(Path(path))
         try:

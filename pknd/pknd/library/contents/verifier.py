@@ -37,7 +37,8 @@ class Verifier:
     async def run(self, request: VerifyRequest) -> AsyncGenerator[Progress | VerifySummary, None]:
         """Check one item's versions, or the whole store. List the problems without repairing them."""
         rows = await self._env.store.read(lambda db: _rows_to_verify(db, request.item))
-        payload_count, lost_count = 0, 0
+        payload_count = 0
+        lost_count = 0
         problems: list[BadThing] = []
         for start in range(0, len(rows), BATCH_SIZE):
             batch = rows[start : start + BATCH_SIZE]
@@ -53,13 +54,15 @@ class Verifier:
         """Check a batch of stored records for damage."""
 
         def check_rows(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
-            payload_count, gone = 0, 0
+            payload_count = 0
+            gone = 0
             problems: list[BadThing] = []
             for row in rows:
                 columns = db.execute("SELECT id, block, head FROM record WHERE rowid = ?", (row,)).fetchone()
                 if columns is None:
                     continue
-                cid, source_error = Cid(columns[0]), lost_original_error(db, row)
+                cid = Cid(columns[0])
+                source_error = lost_original_error(db, row)
                 problem, title, checked = self._check_record(db, row, cid, columns[1])
                 payload_count += checked
                 if problem is None and source_error is not None:

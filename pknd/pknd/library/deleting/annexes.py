@@ -89,7 +89,8 @@ def annex_drafts(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old_id: Cid, new_id: Cid, audience: str
 ) -> list[UnsignedVersion]:
     """Draft the missing annexes of the page `new_id`, from the sign-offs and comments of `old_id`."""
-    state, drafts = state_of(db, old_id), list[UnsignedVersion]()
+    state = state_of(db, old_id)
+    drafts = list[UnsignedVersion]()
     labels = dict[frozenset[Cid], str]()
     for signed_versions, sign_offs in signed_texts(db, old_id):
         versions = [version.record for version in signed_versions]
@@ -121,10 +122,8 @@ def draft_signature_copies(
     db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[SavedRecord]
 ) -> list[UnsignedVersion]:
     """Draft private files with the signatures on deleted texts, for the user who asked for them."""
-    versions_by_id, drafts = (
-        {backup.record.id: backup.record for backup in backups if backup.record.is_item},
-        list[UnsignedVersion](),
-    )
+    versions_by_id = {backup.record.id: backup.record for backup in backups if backup.record.is_item}
+    drafts = list[UnsignedVersion]()
     for base, sign_offs in _group_by_text(
         filter(None, (parse_sign_off(backup.record) for backup in backups if backup.is_current))
     ).items():

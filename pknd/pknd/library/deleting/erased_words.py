@@ -52,7 +52,10 @@ class ErasedWorkFinder:
         device: DeviceId,
         safe_ids: Collection[Cid] = (),
     ) -> None:
-        self._db, self._files, self._me, self._device = db, files, me, device
+        self._db = db
+        self._files = files
+        self._me = me
+        self._device = device
         self._backups = {backup.record.id: backup for backup in backups}
         self._texts: dict[Cid, str | None] = {}
         records = [backup.record for backup in backups]
@@ -117,7 +120,8 @@ class ErasedWorkFinder:
 
     def own_lines(self) -> str:
         """Collect the lines that the user wrote in erased versions and that the item no longer contains."""
-        known, own_lines = set(self._remaining_lines), [""]
+        known = set(self._remaining_lines)
+        own_lines = [""]
         for version in reversed(self._lost_versions):
             if version in self._retracted_versions or (foreign := self._foreign_lines(version)) is None:
                 continue
@@ -284,7 +288,8 @@ class ErasedWorkFinder:
 
     def _can_attribute_lines(self, version: Record) -> bool:
         """Tell whether this machine has enough earlier texts to tell who wrote each line of `version`."""
-        pending, visited = [version.id], set[Cid]()
+        pending = [version.id]
+        visited = set[Cid]()
         while pending:
             if (cid := pending.pop()) in visited:
                 continue

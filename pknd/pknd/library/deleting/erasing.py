@@ -77,11 +77,9 @@ class ErasureService:
         return records
 
     async def _erasure_records(self, plan: Erasure) -> list[SignedDraft | UnsignedRecord]:
-        state, signed_drafts, preconditions = (
-            plan.state,
-            list[SignedDraft](),
-            (same_heads(plan.state), *plan.preconditions),
-        )
+        state = plan.state
+        signed_drafts = list[SignedDraft]()
+        preconditions = (same_heads(plan.state), *plan.preconditions)
         new_level = next_level(state, self._now()) if plan.raises_level else None
         if plan.draft_survivor is not None:
             # An outdated plan may lack its versions, so check it in the snapshot that reads them.
@@ -113,7 +111,8 @@ class ErasureService:
 def _draft_drops(
     db: sqlite3.Connection, plan: Erasure, new_version: Record | None, new_level: int | None
 ) -> list[UnsignedRecord]:
-    state, survivor_id = plan.state, plan.survivor_id if new_version is None else new_version.id
+    state = plan.state
+    survivor_id = plan.survivor_id if new_version is None else new_version.id
     fields = plan_drops(state, plan.dropped, survivor_id, cleaned=new_level, ended=plan.ended)
     # The cleaned words go first, since a drop copies the valid recognised words to the surviving version.
     drafts = [*plan.redacted_words] + [

@@ -59,8 +59,10 @@ def _snippets_around(text: str, words: WordMatcher, forms: Iterable[str]) -> Ite
     margin = _QUOTE_END_CHARS - _MIN_FRAGMENT_CHARS
     if words.whole_words_only:
         for hit in islice((hit for hit in words.find_hits(text) if not hit.is_spared), _MAX_OCCURRENCES):
-            begin, end = hit.source_spans[0][0], hit.source_spans[-1][1]
-            before, after = text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + _CONTEXT_CHARS]
+            begin = hit.source_spans[0][0]
+            end = hit.source_spans[-1][1]
+            before = text[max(begin - _CONTEXT_CHARS, 0) : begin]
+            after = text[end : end + _CONTEXT_CHARS]
             yield (
                 _normalise_text(before)[-margin:]
                 + _normalise_text(text[begin:end])

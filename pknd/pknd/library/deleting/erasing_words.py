@@ -322,10 +322,8 @@ def _prepare_redacted_version(
     def draft(store: Store) -> UnsignedVersion:
         new_draft = make_draft(store)
         parsed = new_draft.parsed
-        name, url = (
-            parsed.name and words.erase_from(parsed.name),
-            None if words.matches_any(parsed.url) else parsed.url,
-        )
+        name = parsed.name and words.erase_from(parsed.name)
+        url = None if words.matches_any(parsed.url) else parsed.url
         merged = new_draft.replaces[: len(state.text_merge.merged)]
         replaces = tuple(dict.fromkeys((*merged, *unmerged_texts, *new_draft.replaces)))
         return replace(new_draft, parsed=replace(parsed, name=name, url=url), replaces=replaces[:REPLACES])
@@ -348,10 +346,8 @@ def _find_affected_links(
 def _append_missing_lines(
     text: str, other_texts: Sequence[str], earlier_texts: Sequence[str], words: WordMatcher
 ) -> str:
-    known, missing = (
-        {line for known_text in (text, *earlier_texts) for line in known_text.split("\n")},
-        list[str](),
-    )
+    known = {line for known_text in (text, *earlier_texts) for line in known_text.split("\n")}
+    missing = list[str]()
     for other_text in other_texts:
         lines = filter(str.strip, other_text.split("\n"))
         # An earlier erasure of the same words has left the line with a gap.

@@ -13,10 +13,8 @@ from pknd.formats.capture.syntax.extensions import is_in_url
 from pknd.formats.capture.syntax.links import LinkForm, find_links
 
 _CONTEXT_CHARS = 1000
-_BEFORE_EMPHASIS, _AFTER_EMPHASIS = (
-    re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)"),
-    re.compile(r"(?:\*{1,3}|~~|==)([^\W_])"),
-)
+_BEFORE_EMPHASIS = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)")
+_AFTER_EMPHASIS = re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
 
 
 def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
@@ -31,7 +29,8 @@ def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple
         for link in find_links(text)
     ]
     front_matter = [(*found.span(), PARENTHESISED_GAP)] if (found := FRONT_MATTER.match(text)) else []
-    starts, position = {begin for begin, _ in spans}, 0
+    starts = {begin for begin, _ in spans}
+    position = 0
     for begin, end in spans:
         gap = _gap_at(front_matter, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
         if gap or is_in_url(text, begin):

@@ -152,7 +152,8 @@ class ErasedWorkSaver:
             await self._retracting.withdraw_attachment(file)
 
     def _plan_saving(self, db: sqlite3.Connection, item: Cid) -> _SavePlan | None:
-        keys, backups = self._env.keys, saved_records(db, item)
+        keys = self._env.keys
+        backups = saved_records(db, item)
         edits = MissedEdits(db, self._env, item, backups)
         if edits.is_undecided:
             return None

@@ -32,7 +32,8 @@ _LOSS_KIND_BY_MARK = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "r
 
 def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
     """Count the versions, comments, signatures and so on that are lost if `records` are deleted."""
-    losses, ids = set[tuple[str, Cid]](), {record.id for record in records}
+    losses = set[tuple[str, Cid]]()
+    ids = {record.id for record in records}
     for record in filterfalse(is_recognised_part, records):
         if status_of(record) is not None:
             continue

@@ -60,7 +60,9 @@ class MissedEdits:
     def __init__(
         self, db: sqlite3.Connection, env: Environment, item: Cid, backups: Sequence[SavedRecord]
     ) -> None:
-        self._db, self._env, self._backups = db, env, backups
+        self._db = db
+        self._env = env
+        self._backups = backups
         self.state = state_of(db, item)
         self._drops = drops_of(db, item)
         self._stored_versions = [
@@ -106,25 +108,27 @@ class MissedEdits:
         )
 
     def plan_drafts(self) -> list[PrivateDraft]:
-        db, keys, history = self._db, self._env.keys, self._history
+        db = self._db
+        keys = self._env.keys
+        history = self._history
         if self._successor is not None:
             missed = undrafted = (self._deleted_records.keys() & history.versions.keys()) - self._seen_ids
         else:
-            missed, undrafted = (
-                set(self.state.late_versions),
-                {version.record.id for version in late_versions(db, undrafted=True)},
-            )
+            missed = set(self.state.late_versions)
+            undrafted = {version.record.id for version in late_versions(db, undrafted=True)}
         edits = find_missed_edits(history, missed, self._seen_ids, keys.author, keys.device)
         return [draft for edit in edits if edit.head in undrafted and (draft := self.draft_of(edit))]
 
     def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
         """Make a private draft from a missed edit. Return None if the edit has no readable text."""
-        db, base_content = self._db, self._merged_content(edit.bases)
+        db = self._db
+        base_content = self._merged_content(edit.bases)
         if (edited_content := self._merged_content([edit.head])) is None:
             return None
         # The version's table of links goes with it, so the text must name its new attachments by id.
         known = set(links_of(base_content.text if base_content else ""))
-        targets, files = targets_in(db, self._history.versions[edit.head], edited_content.text), {}
+        targets = targets_in(db, self._history.versions[edit.head], edited_content.text)
+        files = {}
         for link in find_links(edited_content.text):
             file = None if link.target in known or item_id_in_link(link.target) else targets.get(link.target)
             if file and state_of(db, file).is_attached:
@@ -159,7 +163,8 @@ class MissedEdits:
         # The files of a draft of the successor are made private with that draft.
         if self._successor is not None or not (self.state.ended or self.has_moved):
             return []
-        db, versions = self._db, self._history.versions
+        db = self._db
+        versions = self._history.versions
         lost = (record for cid, record in self._deleted_records.items() if cid not in self._seen_ids)
         missed = [record for record in lost if record.is_item and record.by == self._env.keys.device]
         bases = {cid for version in missed for cid in version.replaces} & self._seen_ids & versions.keys()
@@ -183,7 +188,8 @@ class MissedEdits:
         if not versions or any(self._text(cid) is None for cid in versions):
             return None
         if len(versions) == 1:
-            body, text = body_of(self._history.versions[versions[0]]), self._text(versions[0]) or ""
+            body = body_of(self._history.versions[versions[0]])
+            text = self._text(versions[0]) or ""
             data = inserted(text.encode(), read_insertions(self._hidden_records(versions[0])))
             return DraftContent(body.title, body.tags, data.decode("utf-8", "replace"))
         wording = self._history.merge_heads(

@@ -30,7 +30,8 @@ class AttachmentNarrower:
     """Builder of attachments' copies for fewer readers, and of note versions that embed those copies."""
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
-        self._store, self._publisher = store, publisher
+        self._store = store
+        self._publisher = publisher
         self._copies: list[SignedDraft] = []
         self._records_by_note: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
         self.new_ids: dict[Cid, Cid] = {}
@@ -79,7 +80,8 @@ def _draft_relinked_versions(
     all_versions, sources = store.read_blocking(lambda db: (stored_versions(db, cid), sources_of(db, cid)))
     drafts = []
     for version in all_versions:
-        record, item = version.record, version.record.body
+        record = version.record
+        item = version.record.body
         if not (record.id in note.heads and record.author == people.me and isinstance(item, Item)):
             continue
         parsed = replace_item_ids(load_content(store, version, people), new_ids)

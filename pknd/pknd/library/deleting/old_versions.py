@@ -86,7 +86,9 @@ class OldVersions:
                 (_COPIES_WARNING, *quote_warnings, *signature_warnings) if is_shared else signature_warnings,
             )
         plan, head, foreign_versions = await store.read(partial(self._plan_drop, ref=ref))
-        item, old_versions, signature_warnings = cid_text(plan.state.item), plan.dropped, plan.warnings
+        item = cid_text(plan.state.item)
+        old_versions = plan.dropped
+        signature_warnings = plan.warnings
         lost_note_warnings = await store.read(partial(self._warn_of_lost_notes, plan=plan))
         files = (
             (await self._deleting.erase(plan))[1] if old_versions or plan.draft_survivor is not None else []
@@ -95,7 +97,8 @@ class OldVersions:
         notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
         for notice in notices:
             more_versions, warnings = await self._drop_before_move(notice)
-            old_versions, signature_warnings = old_versions + more_versions, signature_warnings + warnings
+            old_versions = old_versions + more_versions
+            signature_warnings = signature_warnings + warnings
         await store.erase_traces()
         notes = [_COPIES_WARNING] if old_versions and head.record.audience != PRIVATE else []
         if names := sorted(
@@ -141,7 +144,8 @@ class OldVersions:
         `notice` is the "This has moved" version that points to the new id. It is kept.
         Warnings about signatures are returned too.
         """
-        item, me = notice.record.item_id, self._env.keys.author
+        item = notice.record.item_id
+        me = self._env.keys.author
         all_versions, state = await self._env.store.read(
             lambda db: (stored_versions(db, item), state_of(db, item))
         )
@@ -161,7 +165,8 @@ class OldVersions:
 
     async def alerts(self) -> list[Alert]:
         """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
-        store, titles_by_item = self._env.store, dict[Cid, str]()
+        store = self._env.store
+        titles_by_item = dict[Cid, str]()
         query = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
         query += f"({ITEM_KIND_LIST})"
         rows = await store.read(
@@ -185,8 +190,10 @@ class OldVersions:
 
         Return (the plan, the current version, the versions by other authors).
         """
-        item, view = find_item(db, ref).record.item_id, self._publisher.people
-        all_versions, state = stored_versions(db, item), state_of(db, item)
+        item = find_item(db, ref).record.item_id
+        view = self._publisher.people
+        all_versions = stored_versions(db, item)
+        state = state_of(db, item)
         foreign_versions = [version for version in all_versions if version.record.author != view.me]
         if len(foreign_versions) == len(all_versions):
             raise DomainError(
@@ -198,7 +205,8 @@ class OldVersions:
         if state.readable_versions != state.heads:
             raise DomainError(ErrorCode.UNREACHABLE, "its newest text has not arrived", "try again later")
         head = next(version for version in all_versions if version.record.id == state.main_head)
-        body, is_own = body_of(head.record), head.record.author == view.me
+        body = body_of(head.record)
+        is_own = head.record.author == view.me
         own_versions = [
             version.record for version in reversed(all_versions) if version.record.author == view.me
         ]

@@ -175,10 +175,8 @@ def plan_deletion(
 
     Return None if an ordinary retraction applies, as for an item that only the user wrote.
     """
-    in_circle, erases_others = (
-        state.circle in view.circles,
-        mode is DeletionMode.ERASE and is_admin(state, view),
-    )
+    in_circle = state.circle in view.circles
+    erases_others = mode is DeletionMode.ERASE and is_admin(state, view)
     if target.record.kind in ABOUT_KINDS:
         if mode is DeletionMode.TRASH:
             raise DomainError(
@@ -213,7 +211,8 @@ def plan_deletion(
 
 def plan_item_erasure(db: sqlite3.Connection, state: ItemState, view: PeopleView | None = None) -> Erasure:
     """Plan an admin's erasure of a whole item. With `view`, add a message naming the affected authors."""
-    versions, remarks = _circle_versions(db, state), circle_remarks(db, state)
+    versions = _circle_versions(db, state)
+    remarks = circle_remarks(db, state)
     kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
     parsed = replace(
         capture_markdown(PLACEHOLDER_TEXT, fallback_title=PLACEHOLDER_TITLE),
@@ -290,10 +289,8 @@ def prepare_rewrite(
     def draft(store: Store) -> UnsignedVersion:
         plan = store.read_blocking(lambda db: plan_edit(db, store.files, lead, state, request, view))
         parsed = apply_edit(store, plan.base_version, plan.item, plan.request, view, plan.text)
-        parsed, has_new_text = (
-            replace(parsed, kind=plan.kind, is_title_given=None),
-            plan.request.text is not None,
-        )
+        parsed = replace(parsed, kind=plan.kind, is_title_given=None)
+        has_new_text = plan.request.text is not None
         new_draft = draft_next_version(
             state, plan.base_version.record, parsed, plan.replaces, has_new_text=has_new_text
         )
@@ -338,7 +335,8 @@ def _plan_trash(state: ItemState, view: PeopleView) -> Erasure:
 
 def _plan_trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure:
     """Plan to trash an item and erase the user's own old versions, which is all that a non-admin may do."""
-    versions, merged = _circle_versions(db, state), state.text_merge.merged
+    versions = _circle_versions(db, state)
+    merged = state.text_merge.merged
     old_ids = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
     own_versions, warnings = deletable_versions(
         db,

@@ -32,7 +32,8 @@ class RecentlyErasedWords:
         erasures = [(words, circles) for time, words, circles in self._erasures if time >= since]
 
         def clean_text(db: sqlite3.Connection) -> str:
-            circle, cleaned_text = state_of(db, item).circle, text
+            circle = state_of(db, item).circle
+            cleaned_text = text
             for words, circles in erasures:
                 cleaned_text = words.erase_from(cleaned_text, MARKDOWN) if circle in circles else cleaned_text
             return cleaned_text

@@ -112,7 +112,8 @@ class Retractor:
                 [target for target in targets if target.item not in to_restore]
             )
         )
-        requested, targets = targets, targets + originals
+        requested = targets
+        targets = targets + originals
         attachments = await self._plan_attachments(targets)
         former_members = await self._list_former_readers(targets)
         trusted_count = len(self._people.view.trusted)
@@ -134,7 +135,8 @@ class Retractor:
             elif target.item in to_restore:
                 await self._undo_audience_change(target.item)
         attachments = await self._plan_attachments(targets) if to_restore else attachments
-        attachment_outcomes, remaining_items = list[AttachmentOutcome](), {target.item for target in targets}
+        attachment_outcomes = list[AttachmentOutcome]()
+        remaining_items = {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
         for batch in (
             *slice_into_batches(originals, _BATCH_SIZE),
@@ -171,7 +173,8 @@ class Retractor:
     async def _find_moved_originals(self, targets: Sequence[RetractionTarget]) -> list[RetractionTarget]:
         """Find the "This has moved" originals of the `targets` items, so that they are deleted too."""
         # An item leaves such a copy behind when it gets other readers.
-        view, target_items = self._people.view, {target.item for target in targets}
+        view = self._people.view
+        target_items = {target.item for target in targets}
         return await self._env.store.read(
             lambda db: [
                 _plan_retraction(db, notice)
@@ -183,7 +186,9 @@ class Retractor:
 
     async def _keep_history(self, item: Cid) -> None:
         """Copy a moved item's history and annexes for its successor, before the old item is retracted."""
-        store, view, now = self._env.store, self._people.view, self._env.now()
+        store = self._env.store
+        view = self._people.view
+        now = self._env.now()
 
         def draft_history(db: sqlite3.Connection) -> list[UnsignedVersion]:
             successors = successor_items(db, item)
@@ -211,7 +216,8 @@ class Retractor:
                 )
 
     async def _list_former_readers(self, targets: Sequence[RetractionTarget]) -> tuple[FormerReader, ...]:
-        items, view = [(target.item, target.audience) for target in targets], self._people.view
+        items = [(target.item, target.audience) for target in targets]
+        view = self._people.view
         by_reader = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
             FormerReader(did_key(reader), *view.name(reader), by_reader[reader])
@@ -219,7 +225,8 @@ class Retractor:
         )
 
     async def _plan_attachments(self, targets: Sequence[RetractionTarget]) -> list[AttachmentPlan]:
-        items, view = [target.item for target in targets], self._people.view
+        items = [target.item for target in targets]
+        view = self._people.view
         return await self._env.store.read(lambda db: plan_attachments(db, items, view))
 
     async def withdraw_attachment(
@@ -239,8 +246,10 @@ class Retractor:
         Also return the copies' ids by their originals' item ids, and the outcomes of the attachments that
         have to stay, by version id.
         """
-        store, narrowing = self._env.store, AttachmentNarrower(self._env.store, self._publisher)
-        retractions, kept_attachments = [], {}
+        store = self._env.store
+        narrowing = AttachmentNarrower(self._env.store, self._publisher)
+        retractions = []
+        kept_attachments = {}
         for attachment in (
             candidate for candidate in attachments if candidate.new_audience != candidate.audience
         ):
@@ -338,7 +347,8 @@ class Retractor:
         ]
 
     def _describe_target(self, target: RetractionTarget) -> RetractedItem:
-        readers, losses = audience_label(self._people.view, target.audience or PUBLIC), target.losses
+        readers = audience_label(self._people.view, target.audience or PUBLIC)
+        losses = target.losses
         has_remarks = losses.versions and losses != Losses(losses.versions)
         notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
         return RetractedItem(
@@ -349,7 +359,8 @@ class Retractor:
         self, db: sqlite3.Connection, records: Sequence[StoredRecord], request: RetractRequest
     ) -> list[RetractionTarget]:
         """Plan to retract the user's items and remarks in `records`, newest first."""
-        me, own_records = self._env.keys.author, dict[Cid, StoredRecord]()
+        me = self._env.keys.author
+        own_records = dict[Cid, StoredRecord]()
         for stored in records:
             if stored.record.kind in ABOUT_KINDS:
                 own_records[first_version_id(stored.record)] = _require_own_remark(
@@ -495,7 +506,8 @@ def _plan_retraction(db: sqlite3.Connection, stored: StoredRecord) -> Retraction
             count_losses(db, [stored.record]),
         )
     title = stored.record.body.title if isinstance(stored.record.body, Item) else ""
-    item, item_versions = stored.record.item_id, stored_versions(db, stored.record.item_id)
+    item = stored.record.item_id
+    item_versions = stored_versions(db, stored.record.item_id)
     # On another person's page, only the user's own versions are retracted.
     authors = {version.record.id: version.record.author for version in item_versions}
     is_owner = authors.get(item) == stored.record.author

@@ -142,8 +142,11 @@ class DeletionService:
 
         An interruption does not bring back what is already deleted.
         """
-        store, view = self._store, self._publisher.people
-        deletions, retractions, problems = list[_ErasureTarget](), list[RetractionTarget](), list[str]()
+        store = self._store
+        view = self._publisher.people
+        deletions = list[_ErasureTarget]()
+        retractions = list[RetractionTarget]()
+        problems = list[str]()
         search = None if request.words is None else WordSearch(store, view, request)
         if search is not None:
             async for progress in search.run():
@@ -220,7 +223,8 @@ class DeletionService:
                 search = WordSearch(store, view, request, is_verification=True)
                 async for progress in search.run():
                     yield progress
-        results, files = (*reversed(erased), *summary.items), (*summary.attachments, *attachments.values())
+        results = (*reversed(erased), *summary.items)
+        files = (*summary.attachments, *attachments.values())
         lost_files = Losses(files=sum(file.outcome == RETRACTED for file in files))
         yield replace(
             summary,
@@ -262,7 +266,8 @@ class DeletionService:
 
         Add the outcomes of its unused files to `files`.
         """
-        plans, erases_others = [target.plan], deletion_mode_of(request) is DeletionMode.ERASE
+        plans = [target.plan]
+        erases_others = deletion_mode_of(request) is DeletionMode.ERASE
 
         async def write() -> list[RetractedItem]:
             plan = plans.pop() if plans else await self._store.read(target.replan)
@@ -270,7 +275,8 @@ class DeletionService:
                 return []  # The second search reports the words that stay.
             if plan is None or plan.outcome is not target.plan.outcome:
                 raise WriteConflict(f"{target.title!r} has just changed")
-            losses, record = await self._store.read(partial(count_losses, records=plan.dropped)), None
+            losses = await self._store.read(partial(count_losses, records=plan.dropped))
+            record = None
             if not request.dry_run:
                 record, outcomes = await self.erase(plan, erases_others=erases_others, moved=request.moved)
                 files.update((outcome.id, outcome) for outcome in outcomes)
@@ -314,7 +320,8 @@ class DeletionService:
             return plan_version_erasure(db, version.record, state_of(db, version.record.item_id), view)
 
         def add(stored: StoredRecord) -> None:
-            record, state = stored.record, state_of(db, stored.record.item_id)
+            record = stored.record
+            state = state_of(db, stored.record.item_id)
             if (plan := plan_whole(db, stored)) is None:
                 to_retract.append(stored)
                 return
@@ -412,7 +419,8 @@ class DeletionService:
 
         An annex is a file with a page's signatures or comments from before the page moved.
         """
-        view, file_plans = self._publisher.people, list[_FilePlan]()
+        view = self._publisher.people
+        file_plans = list[_FilePlan]()
         for annex in (page_annex for page in pages for page_annex in annexes_of(db, page)):
             state = state_of(db, annex.record.item_id)
             make_outcome = partial(AttachmentOutcome, cid_text(state.item), state.text_merge.title)

@@ -35,7 +35,8 @@ def recover_typed_text(
     `remaining_text` is the page's text after an erasure. It is used to blank out erased words in pasted
     passages.
     """
-    batches, start = tree.batches(tree.branch(tip)), tree.start
+    batches = tree.batches(tree.branch(tip))
+    start = tree.start
     others_passages = _replay_batches(batches, lambda batch: not should_recover(batch), str)
     others_words = set(_WORD.findall("\n".join((start.title, *start.tags, start.text, *others_passages))))
     erased_words = others_words - set(_WORD.findall(remaining_text))
@@ -104,7 +105,8 @@ def _apply_step(cells: list[_Cell], step: Any, clean: Callable[[str], str], *, i
 def _text_by_position(nodes: Any, clean: Callable[[str], str]) -> Iterator[str]:
     for node in nodes:
         if node["type"] == "text":
-            text, cleaned = node["text"], clean(node["text"])
+            text = node["text"]
+            cleaned = clean(node["text"])
             # Positions count units of UTF-16.
             units = [part for char in text for part in ((char, "") if char > "\uffff" else char)]
             yield from units if cleaned == text else (cleaned, *[""] * (len(units) - 1))

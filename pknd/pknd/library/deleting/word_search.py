@@ -59,12 +59,10 @@ class WordSearch:
     def __init__(
         self, store: Store, view: PeopleView, request: RetractRequest, *, is_verification: bool = False
     ) -> None:
-        self._store, self._view, self._is_verification, self._is_dry_run = (
-            store,
-            view,
-            is_verification,
-            request.dry_run,
-        )
+        self._store = store
+        self._view = view
+        self._is_verification = is_verification
+        self._is_dry_run = request.dry_run
         self._words = WordMatcher(request.words or "", inside=request.inside_words)
         circle = find_circle(view, request.circle or "")
         if view.me not in circle.admins:
@@ -74,7 +72,8 @@ class WordSearch:
                 f"only an admin of {circle.name} can erase words",
                 f"ask {admins}; if this is a password or a key, change it now",
             )
-        team, sections = followed_team(circle) or circle.id, view.sections_of(circle.id)
+        team = followed_team(circle) or circle.id
+        sections = view.sections_of(circle.id)
         self._searched_circles = list(
             dict.fromkeys((circle.id, team, *(section.id for section in view.sections_of(team))))
         )
@@ -155,7 +154,8 @@ class WordSearch:
     def _search_items(self, db: sqlite3.Connection, items: Sequence[Cid]) -> None:
         for state in (state_of(db, item) for item in items):
             finding = plan_word_erasure(db, self._store.files, state, self._words, self._view)
-            ref, title = cid_text(state.item), self._words.erase_from(state.text_merge.title)
+            ref = cid_text(state.item)
+            title = self._words.erase_from(state.text_merge.title)
             if (
                 self._decide_erasure(
                     ref, title, state.circle or "", finding, can_erase=finding.plan is not None
@@ -189,15 +189,11 @@ class WordSearch:
                 base.content.full_text if base and base.content else None,
             )
             finding = search_texts(self._words, [("draft", text) for text in texts])
-            ref, title = (
-                cid_text(base.item) if base else "",
-                f"{self._words.erase_from(draft.content.title) or 'Untitled'} (draft)",
-            )
+            ref = cid_text(base.item) if base else ""
+            title = f"{self._words.erase_from(draft.content.title) or 'Untitled'} (draft)"
             if self._decide_erasure(ref, title, circle, finding, can_erase=True):
-                note, label = (
-                    f"your draft gets {GAP} in place of the words",
-                    audience_label(self._view, circle),
-                )
+                note = f"your draft gets {GAP} in place of the words"
+                label = audience_label(self._view, circle)
                 self.drafts[draft.id] = RetractedItem(
                     ref,
                     title,
@@ -215,7 +211,8 @@ class WordSearch:
         """
         cleaned_refs = {draft.id for draft in self.drafts.values()}
         for row in (candidate for candidate in draft_rows(db) if candidate.survived_drops is not None):
-            state, ref = state_of(db, row.item), cid_text(row.item)
+            state = state_of(db, row.item)
+            ref = cid_text(row.item)
             if (
                 state.circle in self._searched_circles
                 and ref not in cleaned_refs
@@ -233,10 +230,8 @@ class WordSearch:
         self, ref: str, title: str, circle: str, finding: WordSearchResult, *, can_erase: bool
     ) -> bool:
         """Tell whether the words are to be erased in a page, and record the hits that stay as leftovers."""
-        is_target, make_leftover = (
-            circle in self._target_circles,
-            partial(WordsLeft, ref, title, audience_label(self._view, circle)),
-        )
+        is_target = circle in self._target_circles
+        make_leftover = partial(WordsLeft, ref, title, audience_label(self._view, circle))
         if finding.spared_hits and is_target:
             self._leftovers.append(
                 (circle, make_leftover(INSIDE_WORDS, self._hits_for_display(finding.spared_hits, mask="…")))
@@ -272,7 +267,8 @@ class WordSearch:
         In a dry run the user is about to decide, and must see them. Other output often ends in a script's
         log.
         """
-        listed_hits, mask_words = hits[:_MAX_HITS], self._words.mask_in
+        listed_hits = hits[:_MAX_HITS]
+        mask_words = self._words.mask_in
         if not self._is_dry_run:
             # A hit without words is a quote, which may hold a part of them.
             listed_hits = [

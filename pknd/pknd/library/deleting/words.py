@@ -100,7 +100,8 @@ class WordMatcher:
         }
         ignored_offsets: set[int] | None = None
         for reading in readings.values():
-            offset, matched_spans = 0, list[tuple[int, int]]()
+            offset = 0
+            matched_spans = list[tuple[int, int]]()
             while match := self._pattern.search(reading.text, offset):
                 ignored_offsets = (
                     self._find_ignored_offsets(text) if ignored_offsets is None else ignored_offsets
@@ -116,7 +117,8 @@ class WordMatcher:
     def _build_hit(
         self, source: str, reading: TracedText, begin: int, end: int, ignored_offsets: set[int]
     ) -> Hit:
-        text, spans = reading.text, list[tuple[int, int]]()
+        text = reading.text
+        spans = list[tuple[int, int]]()
         for first, last in (
             reading.source_span(offset) for offset in range(begin, end) if not text[offset].isspace()
         ):
@@ -126,7 +128,8 @@ class WordMatcher:
                 spans[-1] = spans[-1][0], last
             else:
                 spans.append((first, last))
-        before, after = text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + _CONTEXT_CHARS]
+        before = text[max(begin - _CONTEXT_CHARS, 0) : begin]
+        after = text[end : end + _CONTEXT_CHARS]
         is_inside = _are_one_word(before[-1:], text[begin]) or _are_one_word(text[end - 1], after[:1])
         # A truncated word at the edge of the context could be a part of the same secret.
         if "\n" not in before and begin > _CONTEXT_CHARS:

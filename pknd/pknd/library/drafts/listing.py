@@ -31,7 +31,8 @@ def diff_from_published(before: str, after: str) -> str:
 
 
 def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | None, view: PeopleView) -> Draft:
-    start, present = (draft.base and draft.base.content) or DraftContent(), draft.content
+    start = (draft.base and draft.base.content) or DraftContent()
+    present = draft.content
     writers = draft_point_of(draft).other_writers(view.me, page.published_clock if page else {})
     return Draft(
         draft.id,
@@ -56,7 +57,8 @@ def unsaved_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
 
 
 def describe_tree(row: DraftRow, page: Page, view: PeopleView) -> Draft:
-    title, audience = page.state.text_merge.title, _page_audience_label(page, view)
+    title = page.state.text_merge.title
+    audience = _page_audience_label(page, view)
     return Draft(
         f"{TREE_ID_PREFIX}{row.number}", cid_text(row.item), title, audience, row.time, DraftCause.TYPED.value
     )

@@ -141,7 +141,8 @@ def recover_unsaved_typing(
     db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]
 ) -> list[str]:
     """Recover from stored step trees the text that the user typed and that no tab has saved."""
-    me, item = env.keys.author, page.state.item
+    me = env.keys.author
+    item = page.state.item
     remaining = "\n".join(
         remaining_text(db, env.store.files, item_id) for item_id in (*successor_items(db, item), item)
     )

@@ -52,12 +52,15 @@ class DraftRebaser:
     """Rebases drafts onto the current state of one page. It is valid within one read of the store."""
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> None:
-        self._db, self._files, self._me = db, files, me
+        self._db = db
+        self._files = files
+        self._me = me
         self.page = read_page(db, files, item, me)
 
     def find_base(self, draft: PrivateDraft, base: DraftBase, versions: tuple[Cid, ...]) -> DraftBase:
         """Find the base of a draft whose form names `versions`. `base` is the last base sent to its tab."""
-        page, point = self.page, draft_point_of(draft)
+        page = self.page
+        point = draft_point_of(draft)
         is_current = set(versions) == set(page.state.text_merge.merged)
         if base.content is not None and self._is_outdated(base) and (point.clock or not is_current):
             return base
@@ -79,7 +82,9 @@ class DraftRebaser:
 
     def rebase(self, draft: PrivateDraft, base: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         """Rebase a draft onto its page's current text, or onto the successor of a page that has moved."""
-        page, state, level = self.page, self.page.state, self.page.level
+        page = self.page
+        state = self.page.state
+        level = self.page.level
         if (origin := copied_from(draft)) is not None and not load_versions(self._db, origin.versions):
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
             base = origin
@@ -87,7 +92,8 @@ class DraftRebaser:
         if page.is_gone:
             if (successor := self._find_successor()) is None:
                 return draft, RebaseStatus.WAITS if page.awaits_text else RebaseStatus.ENDED
-            state, cause = state_of(self._db, successor), DraftCause.MOVED
+            state = state_of(self._db, successor)
+            cause = DraftCause.MOVED
             level = shown_level(self._db, state)
         elif state.level > level:
             # The shown text only stands in for one that has not arrived. An edit of it would be late.
@@ -126,7 +132,9 @@ class DraftRebaser:
 
     def rebase_copy(self, draft: PrivateDraft, origin: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         """Remove from a new text the words copied from the page that are now erased or restricted."""
-        state, present, start = self.page.state, draft.content, origin.content or DraftContent()
+        state = self.page.state
+        present = draft.content
+        start = origin.content or DraftContent()
         is_affected = self.page.is_gone or state.max_level > min(origin.level, self.page.level)
         if is_affected and self.page.awaits_text:
             return draft, RebaseStatus.WAITS
@@ -155,7 +163,8 @@ class DraftRebaser:
 
     def is_redundant(self, draft: PrivateDraft) -> bool:
         """Tell whether a draft's text has no changes left that the user could publish."""
-        start, point = draft.base.content if draft.base else None, draft_point_of(draft)
+        start = draft.base.content if draft.base else None
+        point = draft_point_of(draft)
         if start is not None and is_same_content(start, draft.content):
             return True
         comments = set(comments_in(draft.content.text)) - set(comments_in(start.text if start else ""))
@@ -200,7 +209,8 @@ class DraftRebaser:
 
         Otherwise lines would appear twice.
         """
-        point, state = draft_point_of(draft), self.page.state
+        point = draft_point_of(draft)
+        state = self.page.state
         since = point.shared_text if point.is_ahead else draft.content.text
         is_published = bool(point.clock) and clock_covers(self.page.published_clock, point.clock)
         is_published = is_published and not shows_older_text(self._db, state, self.page.draft_fields)

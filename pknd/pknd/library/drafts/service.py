@@ -78,7 +78,10 @@ class Drafts:
     """Service that saves the user's private drafts, and rebases them when their pages change."""
 
     def __init__(self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing) -> None:
-        self._env, self._publisher, self._items, self._live = env, publisher, items, live
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._live = live
         self.lock = asyncio.Lock()
         """Lock that is held from reading a draft until it is written."""
         self.drafted_items: set[str] = set()
@@ -115,9 +118,11 @@ class Drafts:
         return results[0]
 
     def _rebase_form(self, db: sqlite3.Connection, form: DraftForm) -> RebasedDraft:
-        draft, is_cleaned = _add_legacy_clock(db, form.draft), False
+        draft = _add_legacy_clock(db, form.draft)
+        is_cleaned = False
         if (saved := stored.private_draft(db, draft.id)) is not None:
-            tab, saving_tab = draft.stamp.partition(".")[0], saved.stamp.partition(".")[0]
+            tab = draft.stamp.partition(".")[0]
+            saving_tab = saved.stamp.partition(".")[0]
             if is_cleaned := saving_tab == DraftCause.CLEANED and saved.stamp != form.opened_stamp:
                 present = erase_as_in_saved(
                     draft.base.content if draft.base else None, draft.content, saved.content
@@ -147,7 +152,8 @@ class Drafts:
                 draft, status = origin_rebaser.rebase_copy(draft, origin)
             return RebasedDraft(draft, status, is_redundant=not draft.content.full_text.strip())
         rebaser = DraftRebaser(db, self._env.store.files, base.item, self._env.keys.author)
-        start, page = rebaser.find_base(draft, base, versions or base.versions), rebaser.page
+        start = rebaser.find_base(draft, base, versions or base.versions)
+        page = rebaser.page
         draft, status = rebaser.rebase(replace(draft, base=start), start)
         if status is RebaseStatus.ENDED and page.state.ended != ENDED_ERASED:
             # The page's successor may be on its way.
@@ -174,7 +180,8 @@ class Drafts:
         """Store a form's draft with the attached files `file_names`. `new_files` has those not stored yet."""
 
         def write(db: sqlite3.Connection) -> None:
-            draft, old = rebased.draft, stored.private_draft(db, rebased.draft.id)
+            draft = rebased.draft
+            old = stored.private_draft(db, rebased.draft.id)
             if old is None or not _is_superseded(draft.stamp, old.stamp):
                 self.store_draft(db, rebased)
                 stored.retain_draft_files(db, draft.id, file_names)
@@ -237,7 +244,8 @@ class Drafts:
 
     async def keep_own_words(self, rebased: RebasedDraft, item: Cid) -> Cid | None:
         """Delete a draft whose page is gone. Return the private note with the user's words, if any."""
-        draft, base = rebased.draft, rebased.original_base
+        draft = rebased.draft
+        base = rebased.original_base
         start = await self._env.store.read(lambda db: find_base_content(db, draft, base) if base else None)
         passages: list[str] = []
         if start is not None and not rebased.is_redundant:
@@ -260,7 +268,8 @@ class Drafts:
 
     async def discard(self, name: str, form: DraftForm | None = None) -> Draft:
         """Discard a draft. `form` is its open editor, which may have more typing than was saved."""
-        store, view = self._env.store, self._publisher.people
+        store = self._env.store
+        view = self._publisher.people
 
         def find(db: sqlite3.Connection) -> tuple[RebasedDraft | None, Draft]:
             draft = stored.private_draft(db, name)
@@ -344,7 +353,8 @@ class Drafts:
         ]
 
     def _describe_unsaved_trees(self, db: sqlite3.Connection, item: Cid | None) -> list[Draft]:
-        items, env = {row.item for row in draft_rows(db, item)}, self._env
+        items = {row.item for row in draft_rows(db, item)}
+        env = self._env
         pages = (read_page(db, env.store.files, page_id, env.keys.author) for page_id in items)
         return [
             describe_tree(row, page, self._publisher.people)
@@ -377,7 +387,8 @@ def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDra
 
 def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
     """Add what the editor needs to resume a draft, such as whether its steps are still stored."""
-    point, rows = draft_point_of(draft), draft_rows(db, draft.base.item) if draft.base else []
+    point = draft_point_of(draft)
+    rows = draft_rows(db, draft.base.item) if draft.base else []
     if not point.is_ahead:
         draft = with_live_state(draft, since=draft.content.text)
     return (

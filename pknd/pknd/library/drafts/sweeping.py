@@ -46,8 +46,11 @@ class DraftSweeper:
     def __init__(
         self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing, drafts: Drafts
     ) -> None:
-        self._env, self._publisher, self._items = env, publisher, items
-        self._live, self._drafts = live, drafts
+        self._env = env
+        self._publisher = publisher
+        self._items = items
+        self._live = live
+        self._drafts = drafts
         self._retry_delays: list[float] = []
         self._failed_files: set[Cid] = set()
         """Files that could not be withdrawn. The daemon tries again at its next start."""
@@ -71,7 +74,8 @@ class DraftSweeper:
             await wakeup.wait(min(self._retry_delays, default=None), debounce=_GATHER_SECONDS)
 
     async def _sweep_draft(self, draft_id: str) -> None:
-        drafts, store = self._drafts, self._env.store
+        drafts = self._drafts
+        store = self._env.store
 
         def read(db: sqlite3.Connection) -> tuple[PrivateDraft, RebasedDraft, bool, bool] | None:
             if (draft := stored.private_draft(db, draft_id)) is None:
@@ -114,7 +118,8 @@ class DraftSweeper:
         return read_page(db, self._env.store.files, item, self._env.keys.author)
 
     async def _sweep_trees(self, item: Cid) -> None:
-        store, now = self._env.store, self._env.now()
+        store = self._env.store
+        now = self._env.now()
 
         def read(db: sqlite3.Connection) -> tuple[Page, list[DraftRow], list[DraftRow], bool]:
             page = self._read_page(db, item)
@@ -210,7 +215,8 @@ class DraftSweeper:
 
 def _is_saved_by_other_tab(db: sqlite3.Connection, draft: PrivateDraft) -> bool:
     """Tell whether another tab of the same shared draft has saved all of this one's text."""
-    point, comments = draft_point_of(draft), set(comments_in(draft.content.text))
+    point = draft_point_of(draft)
+    comments = set(comments_in(draft.content.text))
     if draft.base is None or point.is_ahead or not point.clock or draft.late_versions:
         return False
     others = (

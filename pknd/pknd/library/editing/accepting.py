@@ -131,7 +131,8 @@ class SuggestionDecider:
 
     async def run(self, sync: Sync) -> None:
         """Run the background loop that accepts friends' edits to the user's wiki pages."""
-        store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
+        store = self._env.store
+        topics = (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         changed = store.changes.wakeup(*topics)
         changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
         while True:
@@ -156,7 +157,8 @@ class SuggestionDecider:
                 await changed.wait(debounce=_GATHER_SECONDS)
 
     def _find_pending_edits(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
-        keys, friends = self._env.keys, self._publisher.people.readers(TRUSTED)
+        keys = self._env.keys
+        friends = self._publisher.people.readers(TRUSTED)
         rows = db.execute(
             "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
             " SELECT item FROM record INDEXED BY record_sealed_remark"
@@ -183,10 +185,8 @@ class SuggestionDecider:
         """Look up a suggested edit that the user may still accept. Also return the item's current version."""
         comment = find_record(db, ref)
         # After a change of readers the suggestion applies to the new item, by its diff.
-        suggestions, head = (
-            suggestions_among(db, [comment]),
-            current_version(db, current_item_id(db, comment.record.item_id)),
-        )
+        suggestions = suggestions_among(db, [comment])
+        head = current_version(db, current_item_id(db, comment.record.item_id))
         if not suggestions or head is None:
             step = NextStep(Step.SHOW_ITEM, {"item": cid_text(comment.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
@@ -228,7 +228,9 @@ class SuggestionDecider:
         *,
         is_automatic: bool,
     ) -> Published:
-        store, me, patch = self._env.store, self._env.keys.author, suggestion.patch
+        store = self._env.store
+        me = self._env.keys.author
+        patch = suggestion.patch
         title = title or patch.title or current.title
         tags = merge_tags(patch.tags_removed, [current.tags, patch.tags_added])
         if (text, title, tags) == (current.text, current.title, current.tags):

@@ -93,7 +93,8 @@ class AttachmentService:
 
     async def prepare_upload(self, request: PublishRequest, item: str | None = None) -> Upload:
         """Prepare a file as a signed attachment, without storing it yet."""
-        publisher, view = self._publisher, self._publisher.people
+        publisher = self._publisher
+        view = self._publisher.people
         preconditions = (
             [not_ended_or_erased((await self._store.read(partial(find_with_state, ref=item)))[1])]
             if item
@@ -127,7 +128,8 @@ class AttachmentService:
         )
 
     def _upload_audience(self, db: sqlite3.Connection, item: str) -> str:
-        version, view = find_item(db, item), self._publisher.people
+        version = find_item(db, item)
+        view = self._publisher.people
         check_readers_unchanged(db, view, version.record.item_id, [item])
         return audience_of_remark(db, version, view)
 
@@ -140,7 +142,8 @@ class AttachmentService:
 
         Relative paths start at the folder `request.files_in`.
         """
-        folder, body = request.files_in, version.record.body
+        folder = request.files_in
+        body = version.record.body
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
             return EditWithFiles(request)
         text = await _markdown_of(request)
@@ -153,7 +156,9 @@ class AttachmentService:
             return EditWithFiles(
                 request, warnings=("no file is attached: the current text is too long or missing",)
             )
-        ids_by_name, uploads, notes = {}, [], []
+        ids_by_name = {}
+        uploads = []
+        notes = []
         for name, path in files.items():
             if name in old_names:
                 continue
@@ -181,7 +186,8 @@ class AttachmentService:
 
     async def attach_from_draft(self, ref: str, change: EditWithFiles) -> EditWithFiles:
         """Copy for a moved page's readers the files that the user attached before learning of the move."""
-        request, store = change.request, self._store
+        request = change.request
+        store = self._store
         if request.path is None and "pkn:" not in (request.text or ""):
             return change
         page = await store.read(lambda db: find_record(db, ref).record.item_id)
@@ -212,7 +218,8 @@ class AttachmentService:
 
         Raises DomainError if a file has not arrived, or if the files are too large together.
         """
-        text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
+        text = request.text or ""
+        only_me = circle_of_one(self._publisher.people.me)
         if (suggestion := suggested.record).audience != only_me:
             return EditWithFiles(request)
         linked_names, embedded = await asyncio.to_thread(
@@ -286,7 +293,8 @@ class AttachmentService:
         self, db: sqlite3.Connection, version: StoredRecord, path: Path, size: int
     ) -> str | None:
         """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
-        status, me = path.stat(), self._publisher.people.me
+        status = path.stat()
+        me = self._publisher.people.me
         changed_at = max(status.st_mtime, status.st_ctime) * 1000
         for file in (
             stored.record for cid in linked_ids(db, version.record) if (stored := get_record(db, cid))

@@ -69,7 +69,8 @@ def require_item_body(version: StoredRecord) -> Item:
 def load_content(store: Store, version: StoredRecord, people: PeopleView) -> ParsedContent:
     """Load an item's title, tags and text from the store, ready to be published again. Blocking."""
     # Binary content is not loaded. Concurrent edits of a text are merged in.
-    item, request = require_item_body(version), EditRequest()
+    item = require_item_body(version)
+    request = EditRequest()
     if merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
         text = store.read_blocking(lambda db: merged.with_hidden_comments(db, store.files, people.me))
         request = EditRequest(text=text, title=merged.title, tags=merged.tags)
@@ -88,7 +89,8 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
 
     Raises DomainError if the content is not on this machine, or too large to copy.
     """
-    old_item, parsed = version.record.item_id, load_content(store, version, people)
+    old_item = version.record.item_id
+    parsed = load_content(store, version, people)
     if store.read_blocking(lambda db: _awaits_saved_article(db, version, people)):
         problem = f"the saved article of {parsed.title!r} is only on another computer of yours"
         raise DomainError(ErrorCode.UNREACHABLE, problem, "do this there, or update pkn there first")
@@ -150,7 +152,8 @@ def draft_restoration(store: Store, notice: StoredRecord, people: PeopleView) ->
     state, before, item_versions = store.read_blocking(
         lambda db: (state_of(db, item), find_previous_version(db, notice), stored_versions(db, item))
     )
-    parsed, body = load_content(store, before, people), require_item_body(before)
+    parsed = load_content(store, before, people)
+    body = require_item_body(before)
     old_targets = unpack_targets(body.targets)
     return replace(
         draft_next_version(

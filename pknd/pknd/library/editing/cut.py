@@ -75,7 +75,8 @@ def draft_cutting(
     audience, notes = _choose_audience(
         original, state, parsed, request.audience, people=people, default_audience=default_audience
     )
-    original_audience, item = original.record.audience or PUBLIC, original.record.body
+    original_audience = original.record.audience or PUBLIC
+    item = original.record.body
     check_widening(
         people, "this text", original_audience, audience, confirmed=request.widen, advice=_OLD_CLIENT_HINT
     )
@@ -99,7 +100,8 @@ def _choose_audience(
     people: PeopleView,
     default_audience: str,
 ) -> tuple[str, tuple[str, ...]]:
-    record, original_audience = original.record, original.record.audience or PUBLIC
+    record = original.record
+    original_audience = original.record.audience or PUBLIC
     if original_audience == PUBLIC:
         return choose_audience(requested, parsed.audience, default_audience), ()
     is_own = is_own_version(state, record, people.me)

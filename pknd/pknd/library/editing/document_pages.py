@@ -104,7 +104,9 @@ class DocumentConverter:
 
         Do nothing unless the request asks for a page, or an earlier publish converted the same file.
         """
-        store, publisher, people = self._env.store, self._publisher, self._publisher.people
+        store = self._env.store
+        publisher = self._publisher
+        people = self._publisher.people
         if request.path is None or request.text is not None or request.url is not None:
             return ConversionResult()
         path = await asyncio.to_thread(canonical_path, Path(request.path))
@@ -182,7 +184,8 @@ class DocumentConverter:
         `link_targets` maps each link in the file to the id of the item that the link points to.
         """
         file, state = await self._env.store.read(lambda db: find_with_state(db, ref))
-        record, item = file.record, body_of(file.record)
+        record = file.record
+        item = body_of(file.record)
         name = safe_file_name(item.name or "")
         if (
             not name.lower().endswith(CONVERTIBLE_SUFFIXES)

@@ -44,7 +44,8 @@ _LIST_OR_TABLE_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
 
 def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
     """Turn a request to append into a request with the full text. Lists and tables get no blank line."""
-    added, text = (request.append or "").strip("\r\n"), (item.text or "").rstrip("\r\n")
+    added = (request.append or "").strip("\r\n")
+    text = (item.text or "").rstrip("\r\n")
     if not added.strip() or request.path or request.text is not None or request.restore:
         raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
     if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE_TYPES):
@@ -58,7 +59,8 @@ def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
         if _LIST_OR_TABLE_ROW.match(added) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
         else 2
     )
-    full_text, base = f"{text}{newline * newline_count}{added}{newline}", None if item.shown else item.id
+    full_text = f"{text}{newline * newline_count}{added}{newline}"
+    base = None if item.shown else item.id
     # A hashtag in the text would replace the tags.
     tags = (
         (*item.tags, *capture_markdown(added, fallback_title="").tags)
@@ -212,7 +214,8 @@ def _generated_title(item: Item, parsed: ParsedContent) -> str:
 
 
 def _stored_text(store: Store, item: Item) -> str | None:
-    payload, files = item.payload, store.files
+    payload = item.payload
+    files = store.files
     if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
         return None
     try:
@@ -225,7 +228,8 @@ def _stored_text(store: Store, item: Item) -> str | None:
 
 def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me: AuthorId) -> ParsedContent:
     """Load the stored content of `version`, for an edit that changes only the title or tags."""
-    payload, files = item.payload, store.files
+    payload = item.payload
+    files = store.files
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.
         return ParsedContent(

@@ -26,7 +26,8 @@ _UNMERGED_MESSAGE = "its change could not be merged with an edit, so both versio
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
     """Merge a newly imported version of a file with the edits made in pkn. Return a message for the user."""
-    files, me = env.store.files, env.keys.author
+    files = env.store.files
+    me = env.keys.author
 
     def plan(db: sqlite3.Connection) -> UnsignedVersion | Notice | None:
         file_version = get_record(db, version)
@@ -35,7 +36,8 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
             or len((state := state_of(db, file_version.record.item_id)).readable_versions) < 2
         ):
             return None
-        item, merged = cid_text(state.item), current_text(db, files, state.item)
+        item = cid_text(state.item)
+        merged = current_text(db, files, state.item)
         if merged is None or version not in merged.ids or len(merged.ids) < 2:
             merged = _merge_across_audience_change(
                 db, files, file_version, load_versions(db, state.readable_versions)

@@ -122,7 +122,8 @@ async def save_folder_settings(
     ) -> dict[tuple[str, str], UnsignedRecord]:
         drafts = {}
         for tree, path in keys:
-            current, new = folder_setting_of(db, tree, path), folders[tree, path]
+            current = folder_setting_of(db, tree, path)
+            new = folders[tree, path]
             title = None if new.title == current.title else new.title
             rank = None if new.rank == current.rank else new.rank
             if times := [

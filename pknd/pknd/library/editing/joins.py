@@ -57,7 +57,8 @@ class JoinPublisher:
         people_changes, record_changes, commits = (
             changes.wakeup(*topics) for topics in ([Topic.PEOPLE], _TRIGGER_TOPICS, [Topic.COMMITS])
         )
-        seen_count, items = -1, list[Cid]()
+        seen_count = -1
+        items = list[Cid]()
         while True:
             if not self._find_readable_epochs():
                 await people_changes.wait()
@@ -65,12 +66,11 @@ class JoinPublisher:
             await store.pause.wait()
             # A join, or the trash, may be among the records that are on their way.
             await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
-            count, readable_epochs = changes.count(*_TRIGGER_TOPICS), self._find_readable_epochs()
+            count = changes.count(*_TRIGGER_TOPICS)
+            readable_epochs = self._find_readable_epochs()
             if count != seen_count:
-                seen_count, items = (
-                    count,
-                    await store.read(partial(self._find_forked_items, circles=list(readable_epochs))),
-                )
+                seen_count = count
+                items = await store.read(partial(self._find_forked_items, circles=list(readable_epochs)))
             states = await store.read(partial(_read_states, items=items))
             await self._publish_due_joins(states, readable_epochs)
             delay = min(self._deadlines.values(), default=math.inf) - self._env.monotonic()
@@ -100,14 +100,16 @@ class JoinPublisher:
         ]
 
     async def _publish_due_joins(self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs) -> None:
-        store, deadlines = self._env.store, {}
+        store = self._env.store
+        deadlines = {}
         for state in states:
             position = await store.read(
                 partial(self._queue_position, state=state, readable_epochs=readable_epochs)
             )
             if position is None:
                 continue
-            heads, now = state.text_merge.merged, self._env.monotonic()
+            heads = state.text_merge.merged
+            now = self._env.monotonic()
             deadline = self._deadlines.get(heads, now + position * TURN_SECONDS)
             if deadline > now:
                 deadlines[heads] = deadline
@@ -122,13 +124,12 @@ class JoinPublisher:
 
         0 means at once. Return None if no member needs the merged version, or the user may not publish it.
         """
-        merged, keys = state.text_merge.merged, self._env.keys
+        merged = state.text_merge.merged
+        keys = self._env.keys
         if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
             return None
-        heads, needed_versions = (
-            load_versions(db, merged),
-            load_versions(db, versions_in_plan(state.text_merge.plan)),
-        )
+        heads = load_versions(db, merged)
+        needed_versions = load_versions(db, versions_in_plan(state.text_merge.plan))
         authors = list(dict.fromkeys(head.record.author for head in heads))
         if keys.author not in authors or not may_edit(state, self._publisher.people):
             return None
@@ -152,7 +153,8 @@ class JoinPublisher:
 
     async def _publish_join(self, state: ItemState) -> bool:
         """Publish an item's merged text as a new version. Return False if the caller should retry later."""
-        store, me = self._env.store, self._env.keys.author
+        store = self._env.store
+        me = self._env.keys.author
         if (draft := await store.read(lambda db: draft_current_text(db, store.files, state, me))) is None:
             return False
         try:

@@ -62,7 +62,8 @@ class PlannedMerge:
 
     def cutting_source(self, cutting: StoredRecord) -> Cid | None:
         """Find the version that an excerpt was taken from."""
-        item, other = self.target.record.body, cutting.record.body
+        item = self.target.record.body
+        other = cutting.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
             return None
         # None if `cutting` is itself the original.
@@ -166,7 +167,8 @@ def draft_merge(
     """
     own = sorted(planned_merge.own_versions, key=lambda version: (version.record.time, version.record.id))
     bodies = [version.record.body for version in own if isinstance(version.record.body, Item)]
-    newest, record = bodies[-1], own[-1].record
+    newest = bodies[-1]
+    record = own[-1].record
     base = planned_merge.base
     merged_title, has_title_conflict = merge_values(
         None if base is None else base.title, [body.title for body in bodies]
@@ -176,7 +178,8 @@ def draft_merge(
         not (body.own_title or body.url) and is_derived_title(body.title, get_text(version.record.id) or "")
         for version, body in zip(own, bodies, strict=True)
     ):
-        merged_title, has_title_conflict = update_derived_title(merged_title, text), False
+        merged_title = update_derived_title(merged_title, text)
+        has_title_conflict = False
     if has_title_conflict and title is None:
         titles = ", ".join(repr(old_title) for old_title in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
@@ -210,7 +213,8 @@ def _parents_of(version: StoredRecord) -> tuple[Cid, ...]:
 
 
 def _check_related(target: StoredRecord, other: StoredRecord, ancestry: Ancestry[Cid]) -> None:
-    record, item = other.record, target.record.body
+    record = other.record
+    item = target.record.body
     if isinstance(record.body, Item) and isinstance(item, Item):
         common_ancestors = ancestry.common([target.record.id], [record.id])
         is_cutting = excerpt_source_ids(record.body) == (target.record.item_id,)

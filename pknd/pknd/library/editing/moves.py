@@ -67,7 +67,10 @@ class _MovePlanner:
     """Builder of the `Move` for one request."""
 
     def __init__(self, db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> None:
-        self._db, self._view, self._request, self._now = db, view, request, now
+        self._db = db
+        self._view = view
+        self._request = request
+        self._now = now
         self._audience = None if request.circle is None else find_audience(view, request.circle)
         self._destination = checked_optional_folder(request.to)
         self._neighbour: EntryKey | None = None
@@ -83,7 +86,8 @@ class _MovePlanner:
         self.move = Move()
 
     def move_item(self, state: ItemState) -> None:
-        move, old = self.move, state.path or TOP
+        move = self.move
+        old = state.path or TOP
         move.destination = self._destination or self._neighbour_folder or old
         # A bookmark or question enters the tree by a move, even by one to the top.
         if move.destination != old or (state.path is None and state.kind in ("bookmark", "question")):
@@ -95,7 +99,8 @@ class _MovePlanner:
             self._plan_position(self._reader_for_item(state), move.destination, state.item)
 
     def move_folder(self, old: str) -> None:
-        move, reader = self.move, self._reader_for_audience(self._audience)
+        move = self.move
+        reader = self._reader_for_audience(self._audience)
         if not reader.has_items_in(old):
             raise no_such_folder_error(old)
         parent, name = split_path(old)
@@ -124,7 +129,9 @@ class _MovePlanner:
 
         The folder keeps its title and position, in the user's folder tree and in each affected circle's.
         """
-        move, moved_folders, staying_folders = self.move, set[tuple[str, str]](), set[str]()
+        move = self.move
+        moved_folders = set[tuple[str, str]]()
+        staying_folders = set[str]()
 
         def renamed(path: str) -> str:
             return checked_folder(f"{new}/{path.removeprefix(old)}")
@@ -155,10 +162,8 @@ class _MovePlanner:
         for tree, path in moved_folders:
             if (target := renamed(path)) == TOP:
                 continue
-            setting, target_setting = (
-                folder_setting_of(self._db, tree, path),
-                folder_setting_of(self._db, tree, target),
-            )
+            setting = folder_setting_of(self._db, tree, path)
+            target_setting = folder_setting_of(self._db, tree, target)
             if (tree, target) not in vacated and self._reader_for_tree(tree).has_items_in(target):
                 move.set_folder(
                     tree,
@@ -176,7 +181,8 @@ class _MovePlanner:
 
         `moved` is an item id or a folder path. `former` is that folder's path before the move.
         """
-        children, neighbour = reader.children(parent), self._neighbour
+        children = reader.children(parent)
+        neighbour = self._neighbour
         front_page = next(
             (child.key for child in children if isinstance(child, FolderEntry) and child.is_front), None
         )
@@ -207,7 +213,8 @@ class _MovePlanner:
         order: Sequence[EntryKey],
         moved: EntryKey,
     ) -> None:
-        neighbour, view = self._neighbour, self._view
+        neighbour = self._neighbour
+        view = self._view
 
         def is_shared(key: EntryKey) -> bool:
             """Tell whether `key` is a circle's item in the user's own tree. Both trees share its sort key."""

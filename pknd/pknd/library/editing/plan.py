@@ -89,7 +89,8 @@ def plan_edit(
         bases = load_versions(db, state.text_merge.merged[:1] if base is None else base.ids)
         replaced = [version.record.id for version in bases]
     else:
-        bases, base = [target], merge_version_texts(db, files, [target])
+        bases = [target]
+        base = merge_version_texts(db, files, [target])
         # An edit of an earlier version replaces the current text. A restore also discards the unmerged heads.
         is_readable_head = target.record.id in state.readable_versions and not request.restore
         current = state.readable_versions if request.restore else state.text_merge.merged

@@ -39,10 +39,8 @@ def compute_ranks(
         while current_ranks[key] is None:
             while end < len(ranked_keys) and current_ranks[ranked_keys[end]] is None:
                 end += 1
-            low, high = (
-                current_ranks[ranked_keys[start - 1]] if start else None,
-                current_ranks[ranked_keys[end]] if end < len(ranked_keys) else None,
-            )
+            low = current_ranks[ranked_keys[start - 1]] if start else None
+            high = current_ranks[ranked_keys[end]] if end < len(ranked_keys) else None
             if gap_ranks := ranks_between(low, high, end - start):
                 gap_assignments = dict(zip(ranked_keys[start:end], gap_ranks, strict=True))
                 assigned.update(gap_assignments)

@@ -31,11 +31,13 @@ def draft_current_text(
     current = read_merged_text(db, files, state.text_merge)
     if current is None or current.ids != state.text_merge.merged:
         return None
-    record, text = current.versions[0].record, current.with_hidden_comments(db, files, me)
+    record = current.versions[0].record
+    text = current.with_hidden_comments(db, files, me)
     # Between conflict markers, code can look like a hidden comment, which publishing would remove.
     if without_comments(text, current.media_type) != current.text:
         return None
-    item, data = body_of(record), text.encode("utf-8", "replace")
+    item = body_of(record)
+    data = text.encode("utf-8", "replace")
     parsed = ParsedContent(
         kind_after_edit(state, record),
         current.title,

@@ -83,7 +83,8 @@ class EditingService:
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""
-        me, store = self._env.keys.author, self._env.store
+        me = self._env.keys.author
+        store = self._env.store
         kept_refs, discarded = await store.read(
             lambda db: find_discarded_versions(db, store.files, ref, request, me)
         )
@@ -139,7 +140,8 @@ class EditingService:
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
         """Discard an item's conflicting versions `others`, by republishing its current text."""
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
 
         def plan(db: sqlite3.Connection) -> UnsignedVersion | tuple[StoredRecord, EditRequest]:
             state = state_of(db, find_item(db, ref).record.item_id)
@@ -172,7 +174,8 @@ class EditingService:
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""
-        store, default = self._env.store, self._config.config.default_audience
+        store = self._env.store
+        default = self._config.config.default_audience
         original, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
@@ -209,7 +212,8 @@ class EditingService:
 
         old, new, numbers, state = await self._env.store.read(find)
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
-        old_text, new_text = await texts.load(old), await texts.load(new)
+        old_text = await texts.load(old)
+        new_text = await texts.load(new)
         descriptions = [
             describe_version(version, numbers[version.record.id], state, self._people.view)
             for version in (old, new)
@@ -284,7 +288,8 @@ async def _expand_cutting(texts: VersionTextLoader, cutting: StoredRecord, origi
     # Otherwise a merge would take the lines outside the excerpt as deleted.
     if origin is not None:
         await texts.try_load(origin)
-        source_text, excerpt = texts.loaded[origin], texts.loaded[cutting.record.id]
+        source_text = texts.loaded[origin]
+        excerpt = texts.loaded[cutting.record.id]
         if source_text is not None and excerpt is not None:
             texts.loaded[cutting.record.id] = await compare_in_thread(
                 partial(with_left_out, source_text, excerpt)

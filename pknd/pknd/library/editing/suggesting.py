@@ -66,7 +66,9 @@ async def send_suggestion(
 
     Raises DomainError if the item is the user's own or not a text, or the change is empty or too large.
     """
-    store, view, item = env.store, publisher.people, version.record.item_id
+    store = env.store
+    view = publisher.people
+    item = version.record.item_id
     if is_own(state, view.me) and not has_reader_role(view, state.circle):
         raise DomainError(ErrorCode.CONFLICT, "this text is your own", "edit it instead")
     _check_request(request)
@@ -102,7 +104,8 @@ async def send_suggestion(
         "comment", audience, item, body=body, preconditions=[not_ended_or_erased(state, base.ids[0])]
     )
     [(record, _)] = await publisher.commit([draft])
-    deciders, readers = _name_deciders(state, view), version.record.audience or PUBLIC
+    deciders = _name_deciders(state, view)
+    readers = version.record.audience or PUBLIC
     status_message = (
         f"your suggestion waits for {deciders} to accept it; all readers of the text can see it"
         if request.suggest
@@ -202,14 +205,13 @@ def _build_comment(
         raise DomainError(ErrorCode.NOT_CAPTURED, f"this cannot be sent: {error}", "change it") from error
     if packed is None:
         raise too_large
-    message, view = without_comments(request.message).strip(), publisher.people
+    message = without_comments(request.message).strip()
+    view = publisher.people
     comment_text = f"{message}\n\n{HEADING}\n\n{_describe_patch(patch)}".strip()
     notes = [] if text == typed_text else ["hidden comments are left out of it, and not kept"]
     # The writer resolves the mentions. If the owner did, the writer would learn whom the owner knows.
-    already_mentioned, old_warnings = (
-        mentioned_readers(view, base.text, readers),
-        mention_warnings(view, base.text, readers),
-    )
+    already_mentioned = mentioned_readers(view, base.text, readers)
+    old_warnings = mention_warnings(view, base.text, readers)
     mentioned_people = [
         *mentioned_readers(view, message, readers),
         *(person for person in mentioned_readers(view, text, readers) if person not in already_mentioned),
@@ -235,7 +237,8 @@ def _describe_patch(patch: Patch) -> str:
         old, new = (" ".join(" ".join(lines).split()) for lines in (hunk.old, hunk.new))
         prefix_length = len(common_prefix(old, new))
         suffix_length = len(common_prefix(old[prefix_length:][::-1], new[prefix_length:][::-1]))
-        begin, trimmed_end = max(prefix_length - _CONTEXT_CHARS, 0), max(suffix_length - _CONTEXT_CHARS, 0)
+        begin = max(prefix_length - _CONTEXT_CHARS, 0)
+        trimmed_end = max(suffix_length - _CONTEXT_CHARS, 0)
         for label, side in (("Before", old), ("After", new)):
             parts.append(
                 f"{label}: "

@@ -78,7 +78,8 @@ class MisreadItemAlerts:
     """Service that finds the items that an earlier release shared by mistake, and raises alerts for them."""
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
-        self._env, self._people = env, people
+        self._env = env
+        self._people = people
         self._leaks: list[tuple[str, str]] = []
         self._confirmed_versions: set[Cid] = set()
         """Tagged versions that the user has since shared on purpose. Their texts are not read again."""
@@ -128,7 +129,8 @@ class MisreadItemAlerts:
                 stored.record.body, Item
             ):
                 continue
-            item, title = stored.record.item_id, stored.record.body.title
+            item = stored.record.item_id
+            title = stored.record.body.title
             if leak_kind == _LeakKind.COMMENT:
                 yield shared_comments_alert(item, title)
             elif not (
@@ -197,7 +199,8 @@ class _LeakScan:
                 continue
             if (media_type := body.payload.type) not in (MARKDOWN, "text/plain"):
                 continue
-            item, audience = version.record.item_id, version.record.audience or PUBLIC
+            item = version.record.item_id
+            audience = version.record.audience or PUBLIC
             text = read_text(db, self._files, version, max_bytes=MAX_ANALYSED_BYTES) or ""
             if audience != PRIVATE and comment_spans(text, media_type) and not legacy_comment_spans(text):
                 self.leaks[item, _LeakKind.COMMENT] = version.record.id
@@ -228,7 +231,8 @@ class _LeakScan:
         roots = [
             root for path in notes for root in (*import_roots_of(db, path), vault_of(path) or path.parent)
         ]
-        index, sources_by_number = FileNameIndex(map(str, outermost_folders(roots))), {}
+        index = FileNameIndex(map(str, outermost_folders(roots)))
+        sources_by_number = {}
         for source in self._sources if roots else ():
             sources_by_number[number := index.add(str(source.path))] = source
             index.set_aliases(number, source.file.names)

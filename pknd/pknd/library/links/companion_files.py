@@ -105,7 +105,8 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
     prefixes = {f"{name_key(title + '.')[:-1].rstrip()}{separator}" for separator in ". "}
     siblings = [file for prefix in prefixes for file in sibling_files(db, version.record.item_id, prefix)]
     siblings.sort(key=lambda file: (len(_folded_file_name(file)), _folded_file_name(file)))
-    by_name, by_title = defaultdict[str, list[StoredRecord]](list), defaultdict[str, list[StoredRecord]](list)
+    by_name = defaultdict[str, list[StoredRecord]](list)
+    by_title = defaultdict[str, list[StoredRecord]](list)
     for file in filter(is_recording, siblings):
         stem = _folded_file_name(file).rpartition(".")[0]
         for name in {_folded_file_name(file), stem, re.sub(rf"{_ZOOM_VIEW_SUFFIX}\Z", "", stem)}:
@@ -114,7 +115,8 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
 
     def recordings_of(transcript: StoredRecord) -> set[str]:
         stem = (body_of(transcript.record).name or "").rpartition(".")[0]
-        full_stem, without_locale = stem.casefold(), re.sub(rf"{_TEAMS_LOCALE_SUFFIX}\Z", "", stem).casefold()
+        full_stem = stem.casefold()
+        without_locale = re.sub(rf"{_TEAMS_LOCALE_SUFFIX}\Z", "", stem).casefold()
         stems = {
             full_stem,
             without_locale,

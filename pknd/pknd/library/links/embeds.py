@@ -57,7 +57,9 @@ class EmbedLoader:
         if "<img" not in text.html:
             return text
         enclosing = (*enclosing, (text.item, text.anchor))
-        parts, offset, embedded = [], 0, list[RenderedText]()
+        parts = []
+        offset = 0
+        embedded = list[RenderedText]()
         for image_tag, item in await asyncio.to_thread(_find_embedded_notes, text):
             if self._count >= MAX_EMBEDS or self._chars > _MAX_CHARS:
                 break

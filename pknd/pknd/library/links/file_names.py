@@ -151,7 +151,8 @@ class FileNameIndex:
 
     def _find_by_path(self, target: str, source_path: str) -> int | None:
         """Find the file for a link that gives a path, such as `../notes/plan.md`."""
-        folder, rest = posixpath.dirname(source_path), target.strip("/")
+        folder = posixpath.dirname(source_path)
+        rest = target.strip("/")
         bases = [folder, _without_suffix(source_path)] if not target.startswith("/") else []
         if target.startswith("/"):
             found = self._find_exact_path(posixpath.normpath(target), source_path)
@@ -242,7 +243,8 @@ class FileNameIndex:
         candidates = _as_tuple(numbers)
         if len(candidates) < 2:
             return candidates[0] if candidates else None
-        folder, suffix = posixpath.dirname(source_path), posixpath.splitext(link_target)[1]
+        folder = posixpath.dirname(source_path)
+        suffix = posixpath.splitext(link_target)[1]
 
         def rank(number: int) -> tuple[bool, bool, int, int, int, str]:
             path = self._folded_paths[number]

@@ -22,7 +22,8 @@ def guess_link_targets(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_or
     """Guess which of `items` each link points to, by comparing names. Skip links with no clear match."""
     if not items:
         return {}
-    index, ids = FileNameIndex(), list(items)
+    index = FileNameIndex()
+    ids = list(items)
     items_by_group: dict[str, list[Cid]] = {}
     for cid, item in items.items():
         name = item.name or item.title

@@ -57,7 +57,8 @@ class LinkCache:
     """
 
     def __init__(self, memo: Memo, changes: ChangeNotifier, view: PeopleView) -> None:
-        self._memo, self._view = memo, view
+        self._memo = memo
+        self._view = view
         self._change_count = changes.count(*_INVALIDATING_TOPICS)
 
     def scan_links(self, text: str) -> tuple[str, ...]:
@@ -77,12 +78,11 @@ class LinkCache:
         slot: Slot[OutgoingLinks] = self._slot("outgoing", record.id, text is None)
         if slot.value is not None:
             return slot.value
-        items, own_id = linked_ids(db, record), cid_text(record.item_id)
+        items = linked_ids(db, record)
+        own_id = cid_text(record.item_id)
         described, targets = describe_targets(db, self.targets(db, record, text), items)
-        ids, linked = (
-            tuple(map(cid_text, items)),
-            tuple(target for target in described if target.id != own_id),
-        )
+        ids = tuple(map(cid_text, items))
+        linked = tuple(target for target in described if target.id != own_id)
         outgoing = OutgoingLinks(
             ids, linked, targets, missing_page_links(db, record, text or "", targets, self.scan_links)
         )
@@ -92,8 +92,10 @@ class LinkCache:
         slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
         if slot.value is not None:
             return slot.value
-        view, rows = self._view, backlink_rows(db, item)
-        cuttings, annexes = [], []
+        view = self._view
+        rows = backlink_rows(db, item)
+        cuttings = []
+        annexes = []
         for record, body in _load_items(db, list(rows.values())[:PAGE_LENGTH]):
             is_own_or_team = record.audience in view.circles or record.author == view.me
             if body.annex and is_own_or_team and current_item_id(db, body.annex) == item:

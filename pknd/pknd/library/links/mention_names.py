@@ -46,7 +46,8 @@ class MentionIndex:
         readers: Collection[AuthorId] = (),
     ) -> None:
         # If two people share a name, the one who can read the text is preferred.
-        self._view, self._readers = view, readers
+        self._view = view
+        self._readers = readers
         self._circle_names = view.circles[audience].names if audience in view.circles else {}
         self._by_key_suffix = {did_key(person)[-KEY_SUFFIX_CHARS:]: person for person in people}
         self._by_full_name, self._by_first_name, self._by_petname = (
@@ -99,7 +100,8 @@ class MentionIndex:
         return None
 
     def _find_people(self, name: str) -> tuple[AuthorId, ...]:
-        view, full_matches = self._view, self._by_full_name.get(name, set())
+        view = self._view
+        full_matches = self._by_full_name.get(name, set())
         ranks = {
             person: (
                 person in self._readers,

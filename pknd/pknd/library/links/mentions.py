@@ -30,7 +30,8 @@ from pknd.storage.store.records.version_list import distinct_versions
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE_TYPES = ("text/markdown", "text/plain")
 _PROSE_KINDS = ("note", "page", "question", "bookmark")
-_MAX_COMPLETIONS, _MAX_WARNINGS = 8, 10
+_MAX_COMPLETIONS = 8
+_MAX_WARNINGS = 10
 
 
 @value_class
@@ -148,14 +149,16 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
     """Warn about each `@Name` in a text that may fail to notify the person meant."""
     if "@" not in text:
         return ()
-    index, notified = _build_index(view, readers), mentioned_readers(view, text, readers)
+    index = _build_index(view, readers)
+    notified = mentioned_readers(view, text, readers)
 
     def warn_about(mention: MentionMatch) -> Iterator[str]:
         if not mention.people:
             if (similar_person := index.find_similar(mention.text)) is not None:
                 yield f'"{mention.text}" tells nobody; did you mean {index.format_mention(similar_person)}?'
             return
-        person, name = mention.people[0], view.name(mention.people[0])[0]
+        person = mention.people[0]
+        name = view.name(mention.people[0])[0]
         if len(mention.people) > 1:
             alternatives = " or ".join(
                 f"{index.format_mention(candidate)} ({view.name(candidate)[0]})"
@@ -207,7 +210,8 @@ class Mentions:
 
     async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[MentionCompletion]:
         """Suggest people to mention whose name has a word that starts with `typed`. Readers come first."""
-        view, word_prefix = self._people.view, " " + normalise_name(typed.removeprefix("@"))
+        view = self._people.view
+        word_prefix = " " + normalise_name(typed.removeprefix("@"))
 
         def work(db: sqlite3.Connection) -> list[MentionCompletion]:
             readers = self._find_readers(db, to, item)
@@ -287,7 +291,8 @@ class Mentions:
         """Replace the user's private nicknames in a request's new mentions by public names."""
         if not has_mentions(request):
             return request
-        view, old_text = self._people.view, "" if edited is None else self._read_prose(db, edited.record.id)
+        view = self._people.view
+        old_text = "" if edited is None else self._read_prose(db, edited.record.id)
         title, text = (
             part and without_petnames(view, part, old_text=old_text) for part in (request.title, request.text)
         )

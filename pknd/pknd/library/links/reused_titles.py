@@ -37,7 +37,8 @@ def retarget_reused_titles(
     outdated targets, and the text to publish. Identical links share one target. So if an old `[[Budget]]`
     stays in the text, the new one is rewritten as `[[Budget|Budget]]`.
     """
-    titles, targets = TitleResolver(db, origin, include_friends=True), dict(old_targets)
+    titles = TitleResolver(db, origin, include_friends=True)
+    targets = dict(old_targets)
     reused = [
         href
         for href, target in old_targets.items()
@@ -50,7 +51,8 @@ def retarget_reused_titles(
         if (earlier_text := read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES))
     ]
     for href in reused:
-        lines, old_lines = _lines_with_link(href, text), Counter[str]()
+        lines = _lines_with_link(href, text)
+        old_lines = Counter[str]()
         for earlier_text in earlier_texts:
             old_lines |= Counter(_lines_with_link(href, earlier_text).values())
         new_numbers = _find_newly_typed(href, lines, old_lines) if earlier_texts else []
@@ -97,7 +99,8 @@ def _words_beside_link(href: str, line: str) -> set[str]:
 
 def _respell_link(text: str, href: str, line_numbers: Iterable[int], origin: LinkOrigin) -> str:
     """Rewrite `[[A]]` as `[[A|A]]` in the given lines. It looks the same, but can have its own target."""
-    lines, inside = text.split("\n"), href[2:-2]
+    lines = text.split("\n")
+    inside = href[2:-2]
     name, bar, label = inside.partition("|")
     name = name.rstrip("\\")
     for number in line_numbers:

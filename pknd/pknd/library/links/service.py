@@ -74,7 +74,8 @@ class LinkService:
 
         def work(db: sqlite3.Connection) -> list[Completion]:
             origin, _ = self._find_origin(db, to, folder, item)
-            titles, completions = TitleResolver(db, origin, include_friends=True), []
+            titles = TitleResolver(db, origin, include_friends=True)
+            completions = []
             for stored in search_item_names(
                 db, typed[:_MAX_TYPED_CHARS], origin.audience, limit=_MAX_COMPLETIONS
             ):
@@ -96,7 +97,8 @@ class LinkService:
 
         def work(db: sqlite3.Connection) -> DraftLinks:
             origin, base = self._find_origin(db, to, folder, item)
-            hrefs, bases = local_hrefs(links_of(text)), [base.id] if base else []
+            hrefs = local_hrefs(links_of(text))
+            bases = [base.id] if base else []
             known_targets, _ = retarget_reused_titles(
                 db, self._store.files, text, choose_link_targets(db, hrefs, None, bases), origin, bases
             )
@@ -112,7 +114,8 @@ class LinkService:
         comments.sort(key=lambda comment: comment.distance is None)
 
         def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
-            commented, links_by_comment = find_item(db, item.id).record, {}
+            commented = find_item(db, item.id).record
+            links_by_comment = {}
             links_left = _MAX_COMMENT_LINKS
             for comment in comments[:_MAX_COMMENTS]:
                 if (link_count := comment.text.count("[[") + comment.text.count("bafyrei")) > links_left:

@@ -97,7 +97,9 @@ def draft_targets(
 
     `known_targets` has the targets that are already known. Links without one are looked up by title.
     """
-    titles, targets, missing = TitleResolver(db, origin, include_friends=True), {}, []
+    titles = TitleResolver(db, origin, include_friends=True)
+    targets = {}
+    missing = []
     for href in hrefs:
         if _is_item_id(target := known_targets.get(href, NOWHERE)):
             targets[href] = Cid(target)
@@ -116,7 +118,8 @@ def comment_targets(
     hrefs = [href for href in local_hrefs(links_of(text)) if href.startswith(("[[", "pkn:"))]
     if not hrefs:
         return {}, ()
-    hrefs, origin = hrefs[: limits.LINKS], replace(link_origin_of(db, commented), author=author)
+    hrefs = hrefs[: limits.LINKS]
+    origin = replace(link_origin_of(db, commented), author=author)
     return draft_targets(db, hrefs, origin, choose_link_targets(db, hrefs, None, ()))
 
 
@@ -324,7 +327,8 @@ def _resolve_from_record(
 ) -> dict[str, Cid]:
     """Resolve links by their ids and table entries. Guess the rest among the record's linked items."""
     targets: dict[str, Cid | None] = {}
-    hrefs, items = list(entries), resolve_targets(db, record, filter(None, entries.values()))
+    hrefs = list(entries)
+    items = resolve_targets(db, record, filter(None, entries.values()))
     for href, entry in entries.items():
         if (item := item_id_in_link(href)) is not None:
             targets[href] = current_item_id(db, item)
@@ -370,7 +374,8 @@ def _resolve_by_source_files(db: sqlite3.Connection, record: Record, hrefs: Sequ
     text_path = path_of(db, record.item_id)
     if text_path is None:
         return {}
-    names, ids = FileNameIndex(), []
+    names = FileNameIndex()
+    ids = []
     for cid in linked_ids(db, record):
         if (path := path_of(db, cid)) and (source := source_at(db, path)):
             names.set_aliases(names.add(str(path)), source.file.names)

@@ -91,7 +91,8 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
 
 def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: ItemState) -> str | None:
     """Describe who can read the linked item `target`. Return None if all who see the link can open it."""
-    audience, owner = target.audience or PUBLIC, target.creator
+    audience = target.audience or PUBLIC
+    owner = target.creator
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):
         return None

@@ -54,7 +54,10 @@ class Colleagues:
         network: Network,
         reach: Callable[[m.Contact, Connection | None], Awaitable[None]],
     ) -> None:
-        self._env, self._people, self.network, self._connect = env, people, network, reach
+        self._env = env
+        self._people = people
+        self.network = network
+        self._connect = reach
         self.me = m.Contact(env.keys.device, env.keys.author)
         self.tasks = Tasks()
         self._presence = Presence()
@@ -92,7 +95,8 @@ class Colleagues:
         self._record_and_forward(m.Writing(item, circle, self.me, self._announcement_number, has_left), None)
 
     def on_announcement(self, connection: Connection, announcement: m.Writing) -> None:
-        view, now = self._people.view, self._env.monotonic()
+        view = self._people.view
+        now = self._env.monotonic()
         if (
             self._announcement_buckets.setdefault(
                 connection, TokenBucket(_ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE, now)

@@ -119,10 +119,12 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
         for (block,) in versions
         if (field := body_of(version := decode_stored(block)).draft)
     }
-    all_drops, state = drops_of(db, item), state_of(db, item)
+    all_drops = drops_of(db, item)
+    state = state_of(db, item)
     drops = [drop for drop in all_drops if drop.record.author == me or has_admin_right(db, drop.record)]
     erased = frozenset(cid for drop in drops for cid in (*drop.record.replaces, *drop.over))
-    trees, level = draft_rows(db, item) if drops else [], shown_level(db, state)
+    trees = draft_rows(db, item) if drops else []
+    level = shown_level(db, state)
     legacy_trees = frozenset(row.number for row in trees if row.survived_drops == len(all_drops))
     dropped = erased.union(*(drop.record.replaces for drop in all_drops))
     is_version_missing = any(

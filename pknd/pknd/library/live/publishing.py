@@ -109,7 +109,8 @@ def plan_merge(
     state = page.state
     if own_version not in state.heads or own_version not in page.draft_fields or state.is_trashed:
         return None
-    field, clock = page.draft_fields[own_version], read_draft_clock(page.draft_fields[own_version])
+    field = page.draft_fields[own_version]
+    clock = read_draft_clock(page.draft_fields[own_version])
     for other_version in (
         cid for cid in state.heads if is_same_draft(page.draft_fields.get(cid, b""), field)
     ):

@@ -49,8 +49,12 @@ class Room:
         *,
         is_reconnecting: bool,
     ) -> None:
-        self._env, self.people, self.colleagues, self.page = env, people, colleagues, page
-        self.item, self.circle = page.state.item, page.state.circle or ""
+        self._env = env
+        self.people = people
+        self.colleagues = colleagues
+        self.page = page
+        self.item = page.state.item
+        self.circle = page.state.circle or ""
         self.tabs: dict[bytes, Wakeup] = {}
         self.end_reason: str | None = None
         self.is_behind = False
@@ -119,7 +123,9 @@ class Room:
 
     async def run(self) -> None:
         """Keep the editing session up to date with the page, permissions and other writers, until it ends."""
-        env, seen_count, next_announcement = self._env, -1, 0.0
+        env = self._env
+        seen_count = -1
+        next_announcement = 0.0
         while self.end_reason is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen_count:
                 seen_count = count
@@ -156,7 +162,8 @@ class Room:
 
     def _contact_writers(self) -> None:
         """Contact the page's other editors: greet those already connected, and connect to a few more."""
-        session, connections = self.session, self.colleagues.network.connections
+        session = self.session
+        connections = self.colleagues.network.connections
         others = sorted(
             (announcement.writer for announcement in self._other_announcements()),
             key=lambda contact: contact.device,
@@ -181,7 +188,8 @@ class Room:
 
     async def _start_draft_if_needed(self) -> None:
         """Start a new shared draft from the page's text, if none exists or the current one is obsolete."""
-        tree, store = self.session.tree, self._env.store
+        tree = self.session.tree
+        store = self._env.store
         if not self._needs_new_draft():
             return
         start = await store.read(
@@ -214,7 +222,8 @@ class Room:
         return tree.visited_nodes - walked_before + tree.clock_entry_count if tree else 0
 
     def _handle_message(self, connection: Connection, message: m.Message) -> None:
-        device, peers = connection.peer.device, self.session.peers
+        device = connection.peer.device
+        peers = self.session.peers
         if isinstance(message, m.Discarded):
             self._on_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
             return
@@ -334,7 +343,8 @@ class Room:
 
         Discarding the current draft ends the session.
         """
-        tree, me = draft.tree, self.colleagues.me.author
+        tree = draft.tree
+        me = self.colleagues.me.author
         remaining_clock = {} if draft is self.current_draft else self.known_clock()
         own_clock = {
             tab: seq

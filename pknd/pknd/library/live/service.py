@@ -62,7 +62,10 @@ class LiveEditing:
         publisher: Publisher,
         items: Items,
     ) -> None:
-        self._env, self._people, self._publisher, self._items = env, people, publisher, items
+        self._env = env
+        self._people = people
+        self._publisher = publisher
+        self._items = items
         self.colleagues = colleagues
         self._rooms: dict[Cid, Room] = {}
         self._tabs: dict[str, Tab] = {}
@@ -162,8 +165,10 @@ class LiveEditing:
 
         If others published versions meanwhile, each reader's machine merges them with this one.
         """
-        store, me = self._env.store, self._env.keys.author
-        draft_key, head_id = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
+        store = self._env.store
+        me = self._env.keys.author
+        draft_key = from_hex(key, NAME_BYTES)
+        head_id = from_hex(head, NAME_BYTES)
 
         def plan(db: sqlite3.Connection) -> tuple[Cid, tuple[EditRequest, SharedEdit] | Record]:
             item = find_item(db, ref).record.item_id
@@ -190,7 +195,8 @@ class LiveEditing:
 
         The version names that point, so the colleagues' drafts and versions do not repeat its words.
         """
-        store, me = self._env.store, self._env.keys.author
+        store = self._env.store
+        me = self._env.keys.author
         page = await store.read(lambda db: read_page(db, store.files, base.item, me))
         # No other version of the draft has this tab, so none replaces this one.
         clock = {**point.clock, self._env.random_bytes(TAB_BYTES): 1}
@@ -236,7 +242,8 @@ class LiveEditing:
             await (self._changed if self._last_published else self._has_work).wait(debounce=_DEBOUNCE_SECONDS)
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
-        room, visits = self._rooms.get(message.item), 0
+        room = self._rooms.get(message.item)
+        visits = 0
         if isinstance(message, m.Writing):
             self.colleagues.on_announcement(connection, message)
             if not message.left and message.writer.device == connection.peer.device:
@@ -264,6 +271,7 @@ class LiveEditing:
 
 
 def _delete_unneeded_drafts(db: sqlite3.Connection, page: Page) -> None:
-    needed, rows = trees_to_keep(db, page), draft_rows(db, page.state.item)
+    needed = trees_to_keep(db, page)
+    rows = draft_rows(db, page.state.item)
     # The sweep erases the others, which also clears the disk of them.
     delete_drafts(db, [row.number for row in rows if row not in needed and not page.has_erased(row.versions)])

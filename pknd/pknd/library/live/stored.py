@@ -34,7 +34,8 @@ class StoredDraft:
 
     async def save(self, env: Environment, *, touch: bool = False) -> None:
         """Write the draft's unsaved changes to disk. Calls must not overlap."""
-        tree, saved_count = self.tree, self.saved_state[0]
+        tree = self.tree
+        saved_count = self.saved_state[0]
         if (state := (len(tree.order), self.standing)) == self.saved_state and not touch:
             return
         if state[0] > saved_count or touch:

@@ -37,7 +37,9 @@ class Tab:
     """Browser tab in a `Room`. It remembers the events sent to the browser, so that only changes follow."""
 
     def __init__(self, room: Room, tab: bytes) -> None:
-        self.room, self.id, self.wakeup = room, tab, Wakeup()
+        self.room = room
+        self.id = tab
+        self.wakeup = Wakeup()
         self._sent_tree: StepTree | None = None
         self._sent_head = b""
         self._sent_side_branch: tuple[bytes, bytes | None] | None = None
@@ -107,7 +109,8 @@ class Tab:
         await room.discard_draft(draft)
 
     def _submit(self, head: str, batches: Sequence[b.Batch]) -> None:
-        room, parent = self.room, from_hex(head, b.NAME_BYTES)
+        room = self.room
+        parent = from_hex(head, b.NAME_BYTES)
         if room.current_draft is None or room.end_reason is not None:
             return
         if sum(batch.size for batch in batches) > b.MAX_RUN_BYTES:
@@ -120,7 +123,8 @@ class Tab:
 
     def _parse_batch(self, raw_batch: object) -> b.Batch:
         fields = raw_batch if isinstance(raw_batch, dict) else {}
-        tab, seq = from_hex(fields.get("tab"), b.TAB_BYTES), fields.get("seq")
+        tab = from_hex(fields.get("tab"), b.TAB_BYTES)
+        seq = fields.get("seq")
         if type(seq) is not int or not 0 < seq <= b.MAX_SEQ:
             raise DomainError(ErrorCode.BAD_REQUEST, "a batch needs a positive number")
         # A batch that is carried over keeps its author.
@@ -132,11 +136,10 @@ class Tab:
         if (tree := self.room.session.tree) is None:
             return
         if tree is not self._sent_tree:
-            self._sent_tree, self._sent_head = tree, b""
-            versions, draft_keys = (
-                list(map(cid_text, tree.start.versions)),
-                [key.hex() for key in self.room.draft_keys],
-            )
+            self._sent_tree = tree
+            self._sent_head = b""
+            versions = list(map(cid_text, tree.start.versions))
+            draft_keys = [key.hex() for key in self.room.draft_keys]
             yield {"type": "draft", **_start_as_json(tree), "versions": versions, "held": draft_keys}
         if tree.head != self._sent_head:
             kept_count = tree.find_fork(self._sent_head)[0]
@@ -181,7 +184,8 @@ class Tab:
 
     def _describe_typists(self, tree: StepTree, present: Collection[AuthorId]) -> Iterator[Event]:
         """Describe each tab that has unpublished batches. `after` is the number of its last published one."""
-        room, published = self.room, self.room.page.published_clock
+        room = self.room
+        published = self.room.page.published_clock
         for tab, seq in tree.clock.items():
             if seq > (after := published.get(tab, 0)) and (author := tree.author_of_tab(tab)) is not None:
                 is_own = author == room.colleagues.me.author

@@ -66,7 +66,8 @@ def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
     make_excerpt = markdown_excerpt if item.media_type == MARKDOWN else excerpt_of
     excerpt = truncate_utf8(make_excerpt(excerpt_source, item.title), limits.EXCERPT_BYTES)
     text_stems = read_stems(full_text, lang)
-    stems, visible_text = text_stems.analysed, searchable_text(text, item.media_type)
+    stems = text_stems.analysed
+    visible_text = searchable_text(text, item.media_type)
     if visible_text is not text:
         text_stems = read_stems(item_text(title, visible_text, item.url), lang)
     indexed = index_text(

@@ -67,7 +67,8 @@ def plan_attachments(
     In an audience change, `ending` has the items that end without a retraction. `copy_audiences` maps each
     file that the new, not yet stored copy embeds to the audience of that copy.
     """
-    deleted, queue = {*retracted, *ending}, list(retracted)
+    deleted = {*retracted, *ending}
+    queue = list(retracted)
     plans: dict[Cid, AttachmentPlan] = {}
     while queue:
         own_versions = [
@@ -76,7 +77,8 @@ def plan_attachments(
             if version.record.author == people.me
         ]
         for stored, item in _attached_files(db, own_versions, deleted):
-            cid, audience = stored.record.item_id, stored.record.audience or PUBLIC
+            cid = stored.record.item_id
+            audience = stored.record.audience or PUBLIC
             # All given items are in `deleted` from the start, so only a retracted attachment changes a plan.
             if cid in plans and not plans[cid].is_standalone and own_versions[0].item_id not in plans:
                 continue

@@ -151,7 +151,9 @@ class Gate:
     """
 
     def __init__(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> None:
-        self._db, self._env, self._view = db, env, view
+        self._db = db
+        self._env = env
+        self._view = view
         self._views: dict[str, PeopleView] = {}
         self._keys: dict[str, EpochKey] = {}
         self.to_announce: list[Record] = []
@@ -164,7 +166,9 @@ class Gate:
         self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
     ) -> None:
         """Raise DomainError unless a record's preconditions hold, and the user's role allows it."""
-        db, audience, is_retraction = self._db, record.audience or PUBLIC, record.kind == "retraction"
+        db = self._db
+        audience = record.audience or PUBLIC
+        is_retraction = record.kind == "retraction"
         for check in preconditions:
             check(db)
         if name_in(audience) is None:
@@ -196,7 +200,9 @@ class Gate:
         """Seal and store a record that has no payload."""
         if record.kind == DROP:
             self._copy_borrowed_content(record)
-        db, now, wire_record = self._db, self._env.now(), self.seal(record, readers_of)
+        db = self._db
+        now = self._env.now()
+        wire_record = self.seal(record, readers_of)
         keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
         outcome = ingest(
             db,
@@ -282,7 +288,9 @@ class Gate:
         The store learns of a removal or a new role before the view does.
         """
         if audience not in self._views:
-            db, view, circles = self._db, self._view, dict(self._view.circles)
+            db = self._db
+            view = self._view
+            circles = dict(self._view.circles)
             circle = known_circle(db, audience) if circles.pop(audience, None) else None
             if circle is not None and view.me in circle.people and is_participant(db, view.me, circle):
                 circles[audience] = circle
@@ -303,14 +311,16 @@ class Gate:
         return key
 
     def _circle_key(self, audience: str) -> EpochKey:
-        db, view = self._db, self._refreshed_view(audience)
+        db = self._db
+        view = self._refreshed_view(audience)
         if audience not in view.circles:
             members = stored_membership(db, audience)
             if members is None or (key := members.last_key(db)) is None:
                 raise _not_a_member(audience)
         elif (key := writing_key(db, view, audience)) is None:
             check_section_writable(db, view, audience)
-            key, self.has_changed_team = TeamWriter(db, self._env, audience).ensure_key(), True
+            key = TeamWriter(db, self._env, audience).ensure_key()
+            self.has_changed_team = True
         return key
 
 

@@ -34,7 +34,8 @@ def with_inherited_fields(body: Item, state: ItemState, time: int) -> Item:
 
     Each version repeats them, because a peer may not have the older versions.
     """
-    position, own_names = state.position, name_hashes_of(body)
+    position = state.position
+    own_names = name_hashes_of(body)
     path = body.path or position.path
     rank = body.rank or (position.rank if path == position.path else None)
     return replace(

@@ -67,7 +67,8 @@ def same_heads(state: ItemState) -> Precondition:
 
     def check(db: sqlite3.Connection) -> None:
         not_ended_or_erased(state)(db)
-        current, facts = state_of(db, state.item), attrgetter("heads", "late_versions", "position", "trash")
+        current = state_of(db, state.item)
+        facts = attrgetter("heads", "late_versions", "position", "trash")
         if facts(current) != facts(state):
             raise WriteConflict(f"{current.text_merge.title!r} has just changed")
 

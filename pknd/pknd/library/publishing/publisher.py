@@ -301,7 +301,8 @@ class Publisher:
             body = self._env.store.read_blocking(
                 lambda db: with_known_mentions(db, body, item, self.people.me)
             )
-        kind, extra = parsed.kind.value, draft.extra or None
+        kind = parsed.kind.value
+        extra = draft.extra or None
         unsigned = UnsignedRecord(
             kind,
             draft.audience,
@@ -339,7 +340,8 @@ class Publisher:
         check raises DomainError and stores nothing. With `on_refused`, a version that fails its check is
         passed to that function instead, and the rest is stored.
         """
-        env, versions = self._env, [record for record in records if isinstance(record, SignedDraft)]
+        env = self._env
+        versions = [record for record in records if isinstance(record, SignedDraft)]
         if not preconditions and any(
             version.draft.item and not version.draft.preconditions for version in versions
         ):
@@ -359,7 +361,9 @@ class Publisher:
                 await asyncio.to_thread(write_file_blocks, env.store.files, _as_own_file(plan.reference))
 
         def work(db: sqlite3.Connection) -> tuple[Gate, list[tuple[Record, IngestOutcome]]]:
-            gate, admitted, stored = Gate(db, env, self.people), [], []
+            gate = Gate(db, env, self.people)
+            admitted = []
+            stored = []
             for check in preconditions:
                 check(db)
             for version in versions:
@@ -443,7 +447,8 @@ class Publisher:
         )
 
     def _store_versions(self, db: sqlite3.Connection, gate: Gate, versions: Sequence[SignedDraft]) -> None:
-        files, arrivals = self._env.store.files, []
+        files = self._env.store.files
+        arrivals = []
         for version in versions:
             # Each version has its own copy, so that older ones can be erased.
             base = version.draft.base or version.record
@@ -494,7 +499,9 @@ class Publisher:
 
         Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
-        hrefs, item, now = hrefs_of(draft.parsed), draft.item, self._env.now()
+        hrefs = hrefs_of(draft.parsed)
+        item = draft.item
+        now = self._env.now()
         body = with_annex_link(with_web_page(body, plain_text(draft.web_page)) if draft.web_page else body)
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
@@ -539,7 +546,8 @@ class Publisher:
     def _resolve_links(
         self, db: sqlite3.Connection, body: Item, draft: UnsignedVersion, hrefs: Sequence[str]
     ) -> tuple[Targets, str | None]:
-        item, text = draft.item, None
+        item = draft.item
+        text = None
         path = draft.link_base_path if draft.source is None else draft.source.path
         base_ids = filter(None, (*draft.replaces, draft.fields.derived_from))
         known_targets = draft.targets or choose_link_targets(
@@ -553,7 +561,8 @@ class Publisher:
             self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
         )
         if draft.replaces and draft.parsed.text and not draft.targets:
-            files, full_text = self._env.store.files, draft.parsed.text
+            files = self._env.store.files
+            full_text = draft.parsed.text
             known_targets, text = retarget_reused_titles(
                 db, files, full_text, known_targets, origin, draft.replaces
             )
@@ -567,7 +576,8 @@ class Publisher:
 
 
 def _with_text(parsed: ParsedContent, text: str) -> ParsedContent:
-    data, links = text.encode(), links_of(without_comments(text, parsed.media_type))
+    data = text.encode()
+    links = links_of(without_comments(text, parsed.media_type))
     return replace(parsed, text=text, data=data, size=len(data), links=links)
 
 

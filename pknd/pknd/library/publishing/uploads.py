@@ -15,7 +15,8 @@ _MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
 _FORBIDDEN_CHARS = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
 _EMBED_START = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _MAX_ALT_TEXT_CHARS = 1000
-UPLOAD_PREFIX, UPLOAD_ID_BYTES = "pkn-upload-", 16
+UPLOAD_PREFIX = "pkn-upload-"
+UPLOAD_ID_BYTES = 16
 _UPLOAD_FOLDER = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
 
 
@@ -57,16 +58,20 @@ def hidden_names(text: str) -> set[str]:
 
 def replace_names_with_ids(text: str, items: Mapping[str, str]) -> str:
     """Replace the file names in a text's links by `pkn:` links to their items."""
-    parts, position = [], 0
+    parts = []
+    position = 0
     for link in find_links(text):
-        name, begin, end = file_name(link), link.begin, link.end
+        name = file_name(link)
+        begin = link.begin
+        end = link.end
         if (item := items.get(name) or items.get(unquote(name))) is None:
             continue
         address = f"pkn:{item}"
         if link.form is LinkForm.WIKI:
             begin, end, address = begin - 2, end + 2, f"[{text[begin:end]}]({address})"
         elif text[begin - 1] == "<":
-            begin, end = begin - 1, end + 1
+            begin = begin - 1
+            end = end + 1
         parts += [text[position:begin], address]
         position = end
     return "".join([*parts, text[position:]])

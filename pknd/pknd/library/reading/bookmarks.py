@@ -67,7 +67,8 @@ class BookmarkList:
     def _group_by_address(
         self, db: sqlite3.Connection, view: PeopleView, now: int
     ) -> list[list[_BookmarkRow]]:
-        people, new_cache = view.neighbours, WordDict[bytes, tuple[str | None, int]]()
+        people = view.neighbours
+        new_cache = WordDict[bytes, tuple[str | None, int]]()
         groups: dict[str, list[_BookmarkRow]] = defaultdict(list)
         for row, cid, author in _select_rows(db, ItemFilter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
             if author in people:
@@ -81,7 +82,8 @@ class BookmarkList:
         self, db: sqlite3.Connection, group: Sequence[_BookmarkRow], view: PeopleView, now: int
     ) -> Bookmark:
         newest = {bookmark.author: bookmark for bookmark in sorted(group)}
-        items, keepers = [], []
+        items = []
+        keepers = []
         for bookmark in sorted(
             newest.values(),
             key=lambda bookmark: (view.distances.get(bookmark.author, _FARTHEST_DISTANCE), bookmark),

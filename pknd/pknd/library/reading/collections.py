@@ -139,7 +139,8 @@ class Collections:
 
     async def used_lists(self) -> ListsInUse:
         """Find which lists of the sidebar have entries. The result is cached with the folder listings."""
-        listings, me = self._cached_listings(), self._publisher.people.me
+        listings = self._cached_listings()
+        me = self._publisher.people.me
         if self._used_lists_cache[0] is not listings:
             self._used_lists_cache = listings, await self._env.store.read(lambda db: lists_in_use(db, me))
         return self._used_lists_cache[1]
@@ -170,7 +171,8 @@ class Collections:
 
         def work(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
-            counts, totals = reader.item_counts(top), Counter[str]()
+            counts = reader.item_counts(top)
+            totals = Counter[str]()
             if not counts and top != TOP:
                 raise no_such_folder_error(top)
             for path, count in counts.items():
@@ -213,7 +215,8 @@ class Collections:
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
         """List the contents of an item's folder and of every folder above it."""
-        view, listings = self._publisher.people, self._cached_listings()
+        view = self._publisher.people
+        listings = self._cached_listings()
 
         def work(db: sqlite3.Connection) -> Branch | None:
             stored = find_item(db, ref)
@@ -237,7 +240,8 @@ class Collections:
         self, request: TreeRequest, *, since: int | None, skip: int, limit: int
     ) -> Changes:
         """List the recent changes in a circle and its sections, or in a person's collection."""
-        view, now = self._publisher.people, self._env.now()
+        view = self._publisher.people
+        now = self._env.now()
 
         def work(db: sqlite3.Connection) -> Changes:
             collection: list[str] | AuthorId
@@ -277,7 +281,9 @@ class Collections:
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
         """Move, reorder or retitle an item or a folder. Items that the user may not edit are left behind."""
-        store, view, now = self._env.store, self._publisher.people, self._env.now()
+        store = self._env.store
+        view = self._publisher.people
+        now = self._env.now()
         plan = await store.read(lambda db: plan_move(db, view, request, now))
         notes = [*plan.notes, *await save_folder_settings(store, self._publisher, plan.folders)]
         unmoved_items = []
@@ -317,7 +323,9 @@ class Collections:
     ) -> FolderListing:
         if not skip and (listing := listings.get(request)) is not None:
             return listing
-        reader, path, limit = self._tree_reader(db, request), checked_folder(request.folder), request.limit
+        reader = self._tree_reader(db, request)
+        path = checked_folder(request.folder)
+        limit = request.limit
         children = reader.children(path, limit=limit + 1, skip=skip)
         listing = FolderListing(path, reader.folder(path).label, children[:limit], len(children) > limit)
         return listing if skip else listings.setdefault(request, listing)

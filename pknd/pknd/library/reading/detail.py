@@ -44,7 +44,8 @@ def detail_of(
     now: int,
 ) -> ItemDetail:
     """Describe an item from local data. `page` selects a page of comments and backlinks. `now` is Unix ms."""
-    record, item = stored.record, stored.record.body
+    record = stored.record
+    item = stored.record.body
     if not isinstance(item, model.Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     summary = summary_of(db, stored, view, holders)

@@ -93,7 +93,9 @@ class Folders:
 
     async def create(self, circle: str | None, parent: str, name: str) -> str:
         """Make a folder, and return its path."""
-        tree, name, parent = self._writable_tree(circle), " ".join(name.split()), checked_folder(parent)
+        tree = self._writable_tree(circle)
+        name = " ".join(name.split())
+        parent = checked_folder(parent)
         if not name.strip(".") or len(name) > MAX_FOLDER_NAME_CHARS:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"a folder needs a name of up to {MAX_FOLDER_NAME_CHARS} letters"
@@ -115,14 +117,16 @@ class Folders:
         return path
 
     async def plan_trash(self, circle: str | None, folder: str) -> TrashPlan:
-        tree, path = self._writable_tree(circle), checked_folder(folder)
+        tree = self._writable_tree(circle)
+        path = checked_folder(folder)
         if path == TOP:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a folder can go into the trash", "open one first")
         return await self._env.store.read(partial(self._read_trash_plan, tree=tree, path=path))
 
     def trash(self, plan: TrashPlan) -> AsyncGenerator[Progress | UnmovedItem, None]:
         """Move the items of a plan to the trash. Yield progress, and each item that could not be moved."""
-        batch, depth = self._env.random_bytes(BATCH_BYTES), len(names_in(plan.path))
+        batch = self._env.random_bytes(BATCH_BYTES)
+        depth = len(names_in(plan.path))
         return self._write_placements(
             {
                 state.item: Placement(
@@ -178,7 +182,8 @@ class Folders:
                 if state.heads and state.is_trashed != bool(placements[state.item].trash)
             ]
 
-        store, publisher = self._env.store, self._publisher
+        store = self._env.store
+        publisher = self._publisher
         for number, items in enumerate(slice_into_batches(list(placements), _RECORDS_PER_COMMIT)):
             yield Progress(number * _RECORDS_PER_COMMIT, len(placements))
             await publisher.commit_plan(partial(draft_placements, items=items))
@@ -186,7 +191,8 @@ class Folders:
                 yield unmoved
 
     def _read_trash_plan(self, db: sqlite3.Connection, tree: str, path: str) -> TrashPlan:
-        to_trash, staying = dict[Cid, ItemState](), list[UnmovedItem]()
+        to_trash = dict[Cid, ItemState]()
+        staying = list[UnmovedItem]()
         for state in (state_of(db, item) for item in self._tree_reader(db, tree).items_below(path)):
             if state.is_trashed:
                 continue
@@ -242,7 +248,8 @@ class Folders:
         return batches
 
     def _describe_trashed(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
-        view, first = self._publisher.people, state_of(db, items[-1])
+        view = self._publisher.people
+        first = state_of(db, items[-1])
         contents = [item for item in reversed(items) if not is_blank_front_page(db, item)]
         is_file_query = (
             "SELECT kind = 'file' FROM record WHERE rowid = (SELECT record FROM item_state WHERE item = ?)"
@@ -267,7 +274,8 @@ class Folders:
         return tree
 
     def _tree_reader(self, db: sqlite3.Connection, tree: str) -> TreeReader:
-        view, now = self._publisher.people, self._env.now()
+        view = self._publisher.people
+        now = self._env.now()
         if tree == OWN_TREE:
             return TreeReader(db, ItemFilter(now=now), view.me, view.circles)
         return TreeReader(db, ItemFilter(audience=tree, now=now), None)

@@ -36,7 +36,11 @@ from pknd.storage.store.records.places import IS_BLANK_FRONT, IS_IMPORTED, is_bl
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import exclude_circles_clause
 
-ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
+ADDED = "added"
+EDITED = "edited"
+MOVED = "moved"
+TRASHED = "trashed"
+RESTORED = "restored"
 IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
@@ -93,12 +97,11 @@ def list_recent_changes(
     values: list[object]
     if isinstance(collection, bytes):
         excluded_circles = view.circles if collection == view.me else ()
-        in_collection, values = (
-            f"owner = ? AND folder NOT NULL{exclude_circles_clause(excluded_circles)}",
-            [collection, *excluded_circles],
-        )
+        in_collection = f"owner = ? AND folder NOT NULL{exclude_circles_clause(excluded_circles)}"
+        values = [collection, *excluded_circles]
     else:
-        in_collection, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
+        in_collection = f"circle IN ({', '.join('?' * len(collection))})"
+        values = [*collection]
     # No author's key is empty, so without `since` the user's own changes count too.
     news_values = [-1, b""] if since is None else [since, view.me]
     is_visible, visible_values = filter_clauses(ItemFilter(now=now))
@@ -165,7 +168,8 @@ def _describe_batch(
     """Describe a batch by the last of its records to arrive."""
     if (stored := get_by_rowid(db, row)) is None:
         return None
-    record, state = stored.record, state_of(db, stored.record.item_id)
+    record = stored.record
+    state = state_of(db, stored.record.item_id)
     action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
     blank_front_pages, files, listed_files = db.execute(
         f"SELECT count(*) FILTER (WHERE {IS_BLANK_FRONT}), sum(kind = 'file'),"
@@ -251,16 +255,21 @@ def _summarise_records(
     edits = [record for record in new_records if _is_edit(db, record)]
     trashing = [record for record in new_records if record.id == state.trash.id]
     if state.is_trashed:
-        action, action_records = TRASHED, trashing
+        action = TRASHED
+        action_records = trashing
     elif any(record.id == state.item for record in new_records):
-        action, action_records = ADDED, [record for record in new_records if record.id == state.item]
+        action = ADDED
+        action_records = [record for record in new_records if record.id == state.item]
     elif edits:
         # A daemon joins two edits by itself, under its user's name.
-        action, action_records = EDITED, [record for record in edits if len(record.replaces) < 2] or edits
+        action = EDITED
+        action_records = [record for record in edits if len(record.replaces) < 2] or edits
     elif trashing and not state.trash.heads:
-        action, action_records = RESTORED, trashing
+        action = RESTORED
+        action_records = trashing
     else:
-        action, action_records = MOVED, moves
+        action = MOVED
+        action_records = moves
     if not action_records:
         return None
     lead = get_record(db, state.main_head) if action == ADDED and state.main_head else None

@@ -22,7 +22,8 @@ from pknd.storage.store.errors import DiskFull, StoreDamaged
 
 _DATABASE_SIZE_DIVISOR = 40
 """The cache takes at most the database's size divided by this: about 150 pages of a wiki of 1,000."""
-_MIN_CACHE_BYTES, _MAX_CACHE_BYTES = 256 * 1024, 16 * 1024 * 1024
+_MIN_CACHE_BYTES = 256 * 1024
+_MAX_CACHE_BYTES = 16 * 1024 * 1024
 _SOURCE_ROW_BYTES = 250
 _TOUCH_INTERVAL_MS = 3 * 24 * 3_600_000
 """Minimum time between updates of a row's last use, so that most views write nothing."""
@@ -44,7 +45,8 @@ class RenderingCache:
         self._env = env
 
     async def find(self, item: str, inputs_digest: bytes) -> Rendering | None:
-        cid, now = parse_cid(item), self._env.now()
+        cid = parse_cid(item)
+        now = self._env.now()
 
         def read(db: sqlite3.Connection) -> tuple[Rendering | None, int]:
             query = "SELECT body, used FROM rendering WHERE item = ? AND inputs = ?"
@@ -71,13 +73,15 @@ class RenderingCache:
         quoted: Collection[Linked],
     ) -> None:
         """Store a rendering. `quoted` are the linked items whose titles it shows."""
-        cid, now = parse_cid(item.item), self._env.now()
+        cid = parse_cid(item.item)
+        now = self._env.now()
 
         def write(db: sqlite3.Connection) -> None:
             db.execute("DELETE FROM rendering WHERE item = ?", (cid,))
             body = zlib.compress(cbor2.dumps([rendering.html, rendering.contents, rendering.embedded]))
             sources = _source_items(db, [item, *embedded], quoted)
-            capacity, size = _cache_capacity(db), len(body) + _SOURCE_ROW_BYTES * len(sources)
+            capacity = _cache_capacity(db)
+            size = len(body) + _SOURCE_ROW_BYTES * len(sources)
             if not sources or size > capacity:
                 return
             _evict_down_to(db, capacity - size)

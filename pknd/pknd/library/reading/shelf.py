@@ -35,7 +35,8 @@ from pknd.storage.store.settings import FAVOURITES_AND_RECENT
 
 PINS_FOLDER, TEMPLATES_FOLDER = "/.pinned", "/.templates"
 """An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
-MAX_FAVOURITES, MAX_VIEWED_PAGES = 100, 50
+MAX_FAVOURITES = 100
+MAX_VIEWED_PAGES = 50
 _MAX_MARKED_PAGES = {PINS_FOLDER: 24, TEMPLATES_FOLDER: 100}
 _SAVE_DELAY_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
@@ -86,7 +87,8 @@ class Shelf:
         return (await self.describe_items((await self._load_state()).viewed))[:limit]
 
     async def record_view(self, item: str) -> None:
-        state, cid = await self._load_state(), parse_cid(item)
+        state = await self._load_state()
+        cid = parse_cid(item)
         state.viewed = list(dict.fromkeys((cid, *state.viewed)))[:MAX_VIEWED_PAGES]
         self._changed.set()
 
@@ -95,7 +97,8 @@ class Shelf:
 
         If `record_visit`, also record that the user views that page now.
         """
-        state, now = await self._load_state(), self._env.now()
+        state = await self._load_state()
+        now = self._env.now()
         audience = find_circle(self._publisher.people, circle).id
         previous_end, last_view = state.visits.get(audience, (0, 0))
         previous_end = last_view if now - last_view > _VISIT_GAP_MS else previous_end
@@ -106,11 +109,9 @@ class Shelf:
 
     async def marks(self, item: str) -> Marks:
         """Look up whether an item is a favourite, a pinned page or a template."""
-        favourites, view, cid = (
-            tuple((await self._load_state()).favourites),
-            self._publisher.people,
-            parse_cid(item),
-        )
+        favourites = tuple((await self._load_state()).favourites)
+        view = self._publisher.people
+        cid = parse_cid(item)
 
         def work(db: sqlite3.Connection) -> Marks:
             is_favourite = cid in favourites or any(
@@ -180,7 +181,8 @@ class Shelf:
 
         With `mark_folder=TEMPLATES_FOLDER`, mark or unmark the page as a template instead.
         """
-        view, mark = self._publisher.people, "pin" if mark_folder == PINS_FOLDER else "template"
+        view = self._publisher.people
+        mark = "pin" if mark_folder == PINS_FOLDER else "template"
 
         def work(db: sqlite3.Connection) -> tuple[str, str]:
             state = state_of(db, find_item(db, ref).record.item_id)
@@ -215,7 +217,8 @@ class Shelf:
             with suppress(ValueError):
                 ids += [parse_cid(name)] if setting.title else []
         # After an audience change a page has a new id, by which its old mark could not be removed.
-        label, marked = audience_label(self._publisher.people, circle), set(map(cid_text, ids))
+        label = audience_label(self._publisher.people, circle)
+        marked = set(map(cid_text, ids))
         pages = [page for page in self._read_items(db, ids) if page.audience == label and page.id in marked]
         return pages[: _MAX_MARKED_PAGES[mark_folder]]
 
@@ -225,7 +228,8 @@ class Shelf:
 
     def _read_items(self, db: sqlite3.Connection, items: Iterable[Cid]) -> list[Shelved]:
         """Load `items`, except any that are deleted, in the trash, or in a circle that the user has left."""
-        view, pages = self._publisher.people, {}
+        view = self._publisher.people
+        pages = {}
         clause, values = filter_clauses(ItemFilter(now=self._env.now()))
         columns = "record.item, title, kind, circle, audience, folder, record.rowid"
         query = f"SELECT {columns} FROM {STATE_OF_ITEM} AND live AND {clause}"  # noqa: S608
@@ -234,7 +238,8 @@ class Shelf:
             row = row or db.execute(query, (current_item_id(db, cid), *values)).fetchone()
             if row is not None and (row[3] is None or row[3] in view.circles):
                 item, title, kind, _, audience, folder, rowid = row
-                label, path = audience_label(view, audience or PUBLIC), path_of_folder_key(folder or TOP)
+                label = audience_label(view, audience or PUBLIC)
+                path = path_of_folder_key(folder or TOP)
                 excerpt = local_excerpt(db, stored) if (stored := get_by_rowid(db, rowid)) else ""
                 pages[item] = Shelved(cid_text(item), title, kind, label, path, excerpt)
         return list(pages.values())

@@ -52,7 +52,8 @@ def summary_of(
     db: sqlite3.Connection, stored: StoredRecord, view: PeopleView, holders: SourceDevices
 ) -> ItemSummary:
     """Summarise one version of an item for a list or a search result."""
-    record, item = stored.record, stored.record.body
+    record = stored.record
+    item = stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     name, is_claimed = view.name(record.author)

@@ -39,7 +39,8 @@ def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[obj
 
 def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
     """Find the folder that was moved to the trash with an item in it. Its front page is in the trash too."""
-    trash_record, ancestors = get_record(db, Cid(state.trash.id)), trail(state.path or TOP)
+    trash_record = get_record(db, Cid(state.trash.id))
+    ancestors = trail(state.path or TOP)
     depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
     path = ancestors[max(len(ancestors) - 1 - depth, 0)]
     front_titles = db.execute(
@@ -69,7 +70,8 @@ def list_trash(
         " AND (trashed, record.rowid) < (?, ?) ORDER BY trashed DESC, record.rowid DESC LIMIT ?",
         (*values, with_folders, *(before or (2**62, 0)), limit + 1),
     ).fetchall()
-    items, cursor = [], None
+    items = []
+    cursor = None
     for stored in map(stored_from_row, rows[:limit]):
         state = state_of(db, stored.record.item_id)
         summary = summary_of(db, stored, view, holders)

@@ -33,11 +33,13 @@ class Corrections:
     """Service that corrects the words recognised in a recording or scan."""
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
-        self._store, self._publisher = store, publisher
+        self._store = store
+        self._publisher = publisher
 
     async def correct(self, ref: str, request: CorrectRequest) -> Corrected:
         """Replace every whole-word match of the wrong words, since a name is often misheard repeatedly."""
-        wrong, right = collapse_whitespace(request.wrong), collapse_whitespace(request.right)
+        wrong = collapse_whitespace(request.wrong)
+        right = collapse_whitespace(request.right)
         if not wrong:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
         await asyncio.to_thread(check_no_secret, right, PUBLIC)

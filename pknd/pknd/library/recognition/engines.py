@@ -31,7 +31,8 @@ class RecognitionEngines:
     """Runner of tesseract and Whisper in a background thread. Each is set up when a file first needs it."""
 
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
-        self._store, self._config = store, config
+        self._store = store
+        self._config = config
         self._thread = background_threads(1, "pkn-recognise")
         self._runner = ProgramRunner()
         self._reader = MediaReader(raises_kills=True)
@@ -67,7 +68,8 @@ class RecognitionEngines:
     def _recognise_blocking(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
     ) -> Generator[RecognitionStep, None, None]:
-        read, size = make_range_reader(self._store, payload), payload.size
+        read = make_range_reader(self._store, payload)
+        size = payload.size
         if kind == SCAN:
             yield from (self._tesseract or self._find_tesseract()).recognise(
                 payload.type, read, size, start, stop

@@ -99,7 +99,8 @@ class TeamErasures:
     """The erasures of words in all teams. Recognising an older file again may bring those words back."""
 
     def __init__(self, db: sqlite3.Connection, view: PeopleView) -> None:
-        self._db, self._view = db, view
+        self._db = db
+        self._view = view
 
     @cached_property
     def _drops(self) -> list[StoredRecord]:
@@ -167,7 +168,8 @@ def uncorrected_ranges(words: RecognisedText, kind: str | None) -> Iterator[tupl
 
     Ranges of a scan cover whole pages, since two recognitions number a page's paragraphs differently.
     """
-    unit, start = POSITIONS_PER_PAGE if kind == SCAN else 1, 0
+    unit = POSITIONS_PER_PAGE if kind == SCAN else 1
+    start = 0
     for part in words.parts:
         if part.edits:
             if start < (stop := part.start // unit * unit):

@@ -56,11 +56,15 @@ class RecognitionService:
     def __init__(
         self, env: Environment, config: ConfigFile, publisher: Publisher, contents: ContentReader
     ) -> None:
-        self._env, self._config, self._publisher, self._contents = env, config, publisher, contents
+        self._env = env
+        self._config = config
+        self._publisher = publisher
+        self._contents = contents
         self._session: RecognitionSession | None = None
 
     async def run(self) -> None:
-        store, tasks = self._env.store, Tasks()
+        store = self._env.store
+        tasks = Tasks()
         changed = store.changes.wakeup(Topic.SETTINGS)
         while True:
             settings = _RECOGNITION_SETTINGS(self._config.config)
@@ -90,7 +94,9 @@ class RecognitionService:
         return queue.RecognitionScope(self._env.keys.device, teams, self._config.config.recognise == TEAM)
 
     async def state(self) -> RecognitionState:
-        setting, session, scope = self._config.config.recognise, self._session, self._queue_scope()
+        setting = self._config.config.recognise
+        session = self._session
+        scope = self._queue_scope()
         if setting == OFF:
             return RecognitionState(OFF)
 
@@ -140,12 +146,12 @@ class RecognitionService:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"
             )
-        store, scope, view = self._env.store, self._queue_scope(), self._publisher.people
-        to_queue, closed_offers, titles_by_notice = (
-            dict[Cid, bytes](),
-            list[Cid](),
-            defaultdict[str, list[str]](list),
-        )
+        store = self._env.store
+        scope = self._queue_scope()
+        view = self._publisher.people
+        to_queue = dict[Cid, bytes]()
+        closed_offers = list[Cid]()
+        titles_by_notice = defaultdict[str, list[str]](list)
         missing_pack = self._session and self._session.missing_pack
 
         def plan(db: sqlite3.Connection) -> str:
@@ -156,7 +162,8 @@ class RecognitionService:
                 hint = "name a current scan, picture or recording that the setting recognise covers"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
             for stored in filter(None, (get_by_rowid(db, row) for row in rows)):
-                version, title = stored.record, repr(body_of(stored.record).title)
+                version = stored.record
+                title = repr(body_of(stored.record).title)
                 words, later_erasures = stored_words(db, version), erasures.digest_after(version)
                 may_be_worse = missing_pack and words.paragraphs and recognition_kind_of(version) == SCAN
                 if request.decline:
@@ -211,7 +218,8 @@ class RecognitionService:
 
     async def alerts(self) -> list[Alert]:
         retry_advice = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
-        missing_pack, alerts = self._session and self._session.missing_pack, []
+        missing_pack = self._session and self._session.missing_pack
+        alerts = []
         for obstacle in self._obstacles():
             advice = f"run `{obstacle.command}`" if obstacle.command else retry_advice
             # Recognition continues without a language pack, so a missing one is no fault.

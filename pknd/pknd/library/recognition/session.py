@@ -83,8 +83,11 @@ class RecognitionSession:
         contents: ContentReader,
         scope: Callable[[], queue.RecognitionScope],
     ) -> None:
-        self._env, self._store, self._publisher = env, env.store, publisher
-        self._contents, self._scope = contents, scope
+        self._env = env
+        self._store = env.store
+        self._publisher = publisher
+        self._contents = contents
+        self._scope = scope
         self.engines = RecognitionEngines(env.store, config)
         self.obstacles = dict[str, Obstacle]()
         """The reason why files have to wait, for each kind (scan or speech)."""
@@ -117,13 +120,16 @@ class RecognitionSession:
             await self.engines.close()
 
     async def _next_file(self) -> StoredRecord | None:
-        store, scope, now = self._store, self._scope(), self._env.monotonic()
+        store = self._store
+        scope = self._scope()
+        now = self._env.monotonic()
         if self._seen_change_count != (change_count := store.changes.count(*_WAKEUP_TOPICS)):
             self._seen_change_count = change_count
             while new_files := await store.read(partial(queue.list_unqueued_files, scope=scope)):
                 await store.write(partial(queue.enqueue, files=new_files))
         self._paused_until = paused = {key: end for key, end in self._paused_until.items() if end > now}
-        kinds, paused_rows = {SCAN, SPEECH} - paused.keys(), [key for key in paused if isinstance(key, int)]
+        kinds = {SCAN, SPEECH} - paused.keys()
+        paused_rows = [key for key in paused if isinstance(key, int)]
         killed_rows = [row for row in paused_rows if row in self._kill_counts]
         file = await store.read(lambda db: queue.next_file(db, scope, kinds, paused_rows, killed_rows))
         # The languages follow the user's texts, and a pack may be installed at any time.
@@ -136,7 +142,8 @@ class RecognitionSession:
     async def _check_language_packs(self) -> None:
         """Check tesseract's language packs. If they or the model changed, offer to recognise again."""
         self._next_pack_check = self._env.monotonic() + _RECHECK_SECONDS / 2
-        engine_names, missing_packs = {SPEECH: self._model}, list[str]()
+        engine_names = {SPEECH: self._model}
+        missing_packs = list[str]()
         with suppress(MissingDependency, ProcessKilled):  # The first scan reports it.
             tesseract = await self.engines.find_tesseract()
             engine_names[SCAN], pack_error, missing_packs = (
@@ -178,12 +185,14 @@ class RecognitionSession:
     async def _process_file(self, file: StoredRecord) -> None:
         """Recognise one file and store the outcome, or back off if the failure may be temporary."""
         kind = recognition_kind_of(file.record) or SCAN
-        job, empty_reason = await self._store.read(partial(queue.read_job, version=file)), None
+        job = await self._store.read(partial(queue.read_job, version=file))
+        empty_reason = None
         needs_consent = False
         try:
             problem, empty_reason = await self._recognise(file, job)
         except NoSound:
-            problem, empty_reason = None, "it has no sound"
+            problem = None
+            empty_reason = "it has no sound"
         except WriteConflict:
             return
         except MissingDependency as error:
@@ -236,7 +245,8 @@ class RecognitionSession:
 
         Return a pair: the reason why some words are missing, or else the reason why the file has no words.
         """
-        version, item = file.record, body_of(file.record)
+        version = file.record
+        item = body_of(file.record)
 
         def read(db: sqlite3.Connection) -> tuple[ItemState, RecognisedText, bool]:
             return state_of(db, version.item_id), stored_words(db, version), has_transcript(db, file)
@@ -273,7 +283,9 @@ class RecognitionSession:
             ):
                 return UNKNOWN_FORMAT, None
             return "its format was unknown when it was added; upload it again", None
-        kind, secrets, problems = recognition_kind_of(version), list[str](), list[str]()
+        kind = recognition_kind_of(version)
+        secrets = list[str]()
+        problems = list[str]()
         self.current_file = item.title, None
 
         async def recognise_range(start: int, stop: int | None) -> AsyncGenerator[RecognitionStep, None]:
@@ -285,10 +297,8 @@ class RecognitionSession:
                     yield step
 
         if job.asked and words.parts:
-            reading_number, preconditions = (
-                max(words.reading + 1, self._env.now()),
-                (same_heads(state), check_allowed),
-            )
+            reading_number = max(words.reading + 1, self._env.now())
+            preconditions = (same_heads(state), check_allowed)
             await replace_words(
                 self._publisher,
                 version,

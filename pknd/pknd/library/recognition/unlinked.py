@@ -45,13 +45,16 @@ def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
         return version.record.item_id != file and (links is None or file in links)
 
     for file in stale_files(db, _BATCH_FILES):
-        state, keys, has_no_links = state_of(db, file), set[bytes](), False
+        state = state_of(db, file)
+        keys = set[bytes]()
+        has_no_links = False
         # Words may arrive before their file.
         if not state.heads or is_only_attached(db, state):
             page = next(
                 (version for version in _find_linking_versions(db, file) if is_shown_by(version, file)), None
             )
-            keys, has_no_links = {page.record.item_id} if page else _recheck_keys(db, file), page is None
+            keys = {page.record.item_id} if page else _recheck_keys(db, file)
+            has_no_links = page is None
         if has_no_links != is_unlinked(db, file):
             reindex_file(db, file, has_lost_words=has_no_links)
         put_link_check(db, file, keys, unlinked=has_no_links)

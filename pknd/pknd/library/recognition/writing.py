@@ -86,13 +86,12 @@ async def replace_words(
 
     Raises RecognitionFailed after it has written the words before the failure.
     """
-    parts, old_part, failure = (
-        list[RecognisedPart](),
-        RecognisedPart(0, old_words.end, tuple(old_words.paragraphs)),
-        None,
-    )
+    parts = list[RecognisedPart]()
+    old_part = RecognisedPart(0, old_words.end, tuple(old_words.paragraphs))
+    failure = None
     for start, stop in uncorrected_ranges(old_words, recognition_kind_of(version)):
-        part, gaps = RecognisedPart(start, start, (), reading=reading_number), list[int]()
+        part = RecognisedPart(start, start, (), reading=reading_number)
+        gaps = list[int]()
         try:
             async with aclosing(recognise_range(start, stop)) as steps:
                 async for step in steps:

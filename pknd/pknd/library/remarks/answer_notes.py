@@ -244,7 +244,8 @@ def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
         return side.owner
     parent = side.posts.get(post.comment.about)
     while parent and parent.author == side.owner and parent.time < post.time:
-        post, parent = parent, side.posts.get(parent.comment.about)
+        post = parent
+        parent = side.posts.get(parent.comment.about)
     return parent.author if parent else None
 
 

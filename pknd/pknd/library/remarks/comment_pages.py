@@ -100,7 +100,8 @@ def _parent_ids(comments: Iterable[StoredRecord]) -> set[Cid]:
 
 def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
     """Find the comments to which `comments` reply, and their parents in turn, up to a limit."""
-    ancestors, seen_ids = list[StoredRecord](), set[Cid]()
+    ancestors = list[StoredRecord]()
+    seen_ids = set[Cid]()
     while comments and len(ancestors) < _MAX_EXTRA_COMMENTS:
         seen_ids.update(first_version_id(comment.record) for comment in comments)
         new_ids = _parent_ids(comments) - seen_ids
@@ -111,7 +112,8 @@ def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> 
 
 
 def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
-    seen_ids, replies = {first_version_id(comment.record) for comment in comments}, list[StoredRecord]()
+    seen_ids = {first_version_id(comment.record) for comment in comments}
+    replies = list[StoredRecord]()
     queue = deque(first_version_id(comment.record) for comment in comments)
     while queue and len(replies) < _MAX_EXTRA_COMMENTS:
         for reply in comment_list.replies(queue.popleft(), _MAX_EXTRA_COMMENTS - len(replies)):

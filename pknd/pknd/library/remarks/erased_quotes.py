@@ -23,7 +23,9 @@ class QuoteFilter:
     """
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles | None, item: Cid) -> None:
-        self._db, self._files, self._item = db, files, item
+        self._db = db
+        self._files = files
+        self._item = item
 
     def visible_quote(self, comment: Comment) -> Quote | None:
         """Return a comment's quote without any words that may have been erased, or None."""

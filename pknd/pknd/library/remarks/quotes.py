@@ -54,13 +54,15 @@ class QuoteService:
             raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
         if (passages := await self._load_passages(await self._load_detail(versions))) is None:
             raise DomainError(ErrorCode.CONFLICT, "it has no text on this computer", "leave the quote out")
-        before, after = request.before[-_MAX_SELECTION_CHARS:], request.after[:_MAX_SELECTION_CHARS]
+        before = request.before[-_MAX_SELECTION_CHARS:]
+        after = request.after[:_MAX_SELECTION_CHARS]
 
         def find_quote() -> model.Quote:
             spans = passages.occurrences(selection, before, after) or passages.occurrences(
                 plain_prose(selection)
             )
-            label, number = repr(_shorten(selection)), request.occurrence
+            label = repr(_shorten(selection))
+            number = request.occurrence
             if not spans:
                 raise QuoteMissingError(
                     ErrorCode.CONFLICT, f"the text does not have {label}", "quote its words"

@@ -64,7 +64,8 @@ class RemarkRelay:
 
     def _write_batch(self, db: sqlite3.Connection) -> list[Record]:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
-        me, gate = self._env.keys.author, Gate(db, self._env, self._people.view)
+        me = self._env.keys.author
+        gate = Gate(db, self._env, self._people.view)
         for pending in remarks_to_relay(db, me, limit=_BATCH_SIZE):
             self._forward(db, gate, pending)
         for outdated in outdated_relays(db, me, limit=_BATCH_SIZE):

@@ -49,7 +49,8 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
             break
         if body.patch is not None:
             raise DomainError(ErrorCode.CONFLICT, "a suggestion cannot be resolved", "accept or decline it")
-        first, comment = stored.record, body.about
+        first = stored.record
+        comment = body.about
     if first is None:
         raise DomainError(
             ErrorCode.CONFLICT, "only a comment can be resolved or reopened", "name the comment"

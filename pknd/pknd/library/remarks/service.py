@@ -159,7 +159,8 @@ class RemarkService:
             return await self._write(
                 state, target, "comment", body, extra_versions=enclosure.versions if enclosure else ()
             )
-        base, store = request.base, self._env.store
+        base = request.base
+        store = self._env.store
         if not base and split_version(ref)[1] is None:
             merged = await store.read(lambda db: merged_text(db, store.files, target))
             base = tuple(map(cid_text, merged.ids)) if merged else ()
@@ -234,7 +235,8 @@ class RemarkService:
         extra_versions: Sequence[SignedDraft],
     ) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
 
         def plan_verdict(db: sqlite3.Connection) -> tuple[Comment, StoredRecord | None]:
             base = choose_mark_base(db, target, body.about, mark, version_ids, view.me)
@@ -254,7 +256,8 @@ class RemarkService:
 
     async def edit(self, state: ItemState, comment: StoredRecord, request: EditRequest) -> Published:
         """Change the text of one of the user's comments."""
-        record, body = comment.record, comment.record.body
+        record = comment.record
+        body = comment.record.body
         if record.author != self._env.keys.author:
             raise DomainError(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")
         if not isinstance(body, Comment) or request.text is None or request != EditRequest(text=request.text):
@@ -325,7 +328,8 @@ class RemarkService:
 
     async def tag(self, ref: str, request: TagRequest) -> Remark:
         """Change the user's own tags on an item."""
-        add, remove = clean_tags(request.add), clean_tags(request.remove)
+        add = clean_tags(request.add)
+        remove = clean_tags(request.remove)
         state, target, existing = await self._env.store.read(
             lambda db: self._read_own_remarks(db, ref, "tagging")
         )
@@ -530,7 +534,8 @@ class RemarkService:
         """Build the API reply for a remark on the item `target`, with warnings for the user."""
         audience = record.audience or PUBLIC
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
-        view, author = self._people.view, only_member(audience)
+        view = self._people.view
+        author = only_member(audience)
         is_passed_on = (
             author is not None and author == target.record.author and target.record.audience is not None
         )

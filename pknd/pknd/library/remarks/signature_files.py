@@ -55,11 +55,9 @@ def build_signature_file(
     Raises DomainError if a content or a signer's device record is missing here.
     """
     check_content_size(versions)
-    keys, circle, marks = (
-        env.keys,
-        versions[0].audience,
-        [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)],
-    )
+    keys = env.keys
+    circle = versions[0].audience
+    marks = [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)]
     signers = [(record.author, record.by) for record in (*versions, *marks)]
     devices = []
     for author, device in dict.fromkeys([*signers, (keys.author, keys.device)]):

@@ -59,7 +59,9 @@ def verdicts_on(
         key=lambda comment: (_first_written_time(db, comment), comment.record.time),
         reverse=True,
     ):
-        record, body, author = comment.record, comment.record.body, comment.record.author
+        record = comment.record
+        body = comment.record.body
+        author = comment.record.author
         if not isinstance(body, Comment) or body.mark is None or author in newest or author in view.blocked:
             continue
         if not (
@@ -87,7 +89,9 @@ def find_text_origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[
 
     Automatic merges are skipped, as are the versions that older releases wrote for a folder move.
     """
-    origins, visited, stack = set[Cid](), set[Cid](), list(versions)
+    origins = set[Cid]()
+    visited = set[Cid]()
+    stack = list(versions)
     while stack:
         if (cid := stack.pop()) in visited:
             continue
@@ -149,10 +153,8 @@ def choose_mark_base(
     `mark` is the verdict. "Solved" applies to the answer with the id `about`. "Still true" and "out of date"
     apply to the versions that the user read, whose ids are in `version_ids`.
     """
-    is_question, answer = (
-        version.record.kind == "question",
-        None if about == version.record.id else get_record(db, about),
-    )
+    is_question = version.record.kind == "question"
+    answer = None if about == version.record.id else get_record(db, about)
     if mark == SOLVED:
         if not is_question or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer can solve a question", "name the answer")
@@ -185,7 +187,8 @@ def find_texts_to_review(
     clause, values = filter_clauses(item_filter)
     cutoff = item_filter.now - YEAR_MS
     if before is not None:
-        clause, values = f"{clause} AND (record.time, record.rowid) < (?, ?)", [*values, *before]
+        clause = f"{clause} AND (record.time, record.rowid) < (?, ?)"
+        values = [*values, *before]
 
     def needs_review(version: StoredRecord) -> bool:
         newest = next(iter(verdicts_on(db, version, view)), None)

@@ -39,7 +39,8 @@ _COLUMNS = (
 
 def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
     """Build a CSV table with a row for each person and each approval. A BOM makes Excel read it as UTF-8."""
-    request, names = record.request, {signer.person.author: signer.name for signer in record.signers}
+    request = record.request
+    names = {signer.person.author: signer.name for signer in record.signers}
     people = [
         *(approval.record.author for approval in ledger.approvals),
         *(read_request.first.asker for read_request in ledger.requests),
@@ -160,10 +161,8 @@ def export_proof(env: Environment, ledger: SignOffLedger, versions: list[StoredR
     }
     omitted_texts = ", ".join(sorted({ledger.describe_text(other_base).words for other_base in other_bases}))
     approval_count = sum(set(approval.base) == base for approval in ledger.approvals)
-    read_count, other_approval_count = (
-        len(signatures) - approval_count,
-        len(ledger.approvals) - approval_count,
-    )
+    read_count = len(signatures) - approval_count
+    other_approval_count = len(ledger.approvals) - approval_count
     omitted_summary = tally(len(all_sign_offs) - len(signatures) - other_approval_count, other_approval_count)
     warning = f"{omitted_summary} on other texts, not in this file: {omitted_texts}"
     title = getattr(versions[0].record.body, "title", "")

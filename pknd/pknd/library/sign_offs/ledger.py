@@ -60,7 +60,9 @@ class SignOffLedger:
         item: Cid,
         shown_ids: Collection[Cid] = (),
     ) -> None:
-        self.db, self.view, self._files = db, view, files
+        self.db = db
+        self.view = view
+        self._files = files
         self.state = state = state_of(db, item)
         self.circle = view.circles.get(state.circle or "")
         self.members = view.members(state.circle or "")
@@ -231,13 +233,15 @@ class SignOffLedger:
 
     def describe_signature(self, record: Record) -> Signature:
         body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
-        signer, received = self.describe_person(record.author), self._stored_by_id[record.id].received
+        signer = self.describe_person(record.author)
+        received = self._stored_by_id[record.id].received
         return Signature(
             cid_text(record.id), signer, body.mark or "", record.time, received, self.describe_text(body.base)
         )
 
     def describe_request(self, request: SignOffRequest) -> ReadRequest:
-        first, newest = request.first, request.newest
+        first = request.first
+        newest = request.newest
         description = ReadRequest(
             cid_text(request.request_id),
             cid_text(self.state.item),
@@ -314,7 +318,8 @@ class SignOffLedger:
         `id_prefix` chooses the read request. Raises DomainError if the user may not see the report.
         """
         self.check_may_see()
-        request, reads = self.choose_request(id_prefix, self.requests), self.list_marks(READ)
+        request = self.choose_request(id_prefix, self.requests)
+        reads = self.list_marks(READ)
         latest_reads = {sign_off.record.author: sign_off for sign_off in reads}
         signed = latest_reads if request is None else self.answers_to(request)
         missing = set() if request is None else self.asked_members(request) - signed.keys()
@@ -372,7 +377,8 @@ def list_inbox_requests(db: sqlite3.Connection, files: BlockFiles, view: PeopleV
     """
     descriptions = []
     for item in items_with_read_requests(db):
-        ledger, askers = SignOffLedger(db, files, view, item), set[AuthorId]()
+        ledger = SignOffLedger(db, files, view, item)
+        askers = set[AuthorId]()
         for request in ledger.open_requests:
             # An admin stands in for an asker who has left.
             asker = request.first.asker

@@ -180,7 +180,8 @@ class SignOffService:
         now = self._env.now()
 
         def describe(ledger: SignOffLedger) -> TextToSign:
-            item, base = ledger.state.item, _versions_to_sign(ledger, ref, ())
+            item = ledger.state.item
+            base = _versions_to_sign(ledger, ref, ())
             is_named = bool(_named_version(ledger, ref)) or is_exact_version_ref(ref, item, base)
             other_texts = (
                 ledger.describe_text(text_ids)
@@ -264,7 +265,8 @@ class SignOffService:
 
     async def ask_to_read(self, ref: str, request: AskRequest) -> SignOffWritten:
         """Ask members to read an item's current text."""
-        due, note = self._validate_due_date(request.due), self._validate_note(request.note)
+        due = self._validate_due_date(request.due)
+        note = self._validate_note(request.note)
 
         def check(ledger: SignOffLedger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:
             base = self._require_no_conflicts(ledger, _versions_to_sign(ledger, ref, request.shown))
@@ -300,10 +302,8 @@ class SignOffService:
                     None,
                     [_draft_request_end(ledger, read_request) for read_request in superseded],
                 )
-            new_terms, newest = (
-                (people, due or existing.newest.due, note or existing.newest.note),
-                existing.newest,
-            )
+            new_terms = (people, due or existing.newest.due, note or existing.newest.note)
+            newest = existing.newest
             if (set(people), *new_terms[1:]) == (set(newest.people), newest.due, newest.note):
                 return newest.record.id, existing.request_id, []
             return (
@@ -325,10 +325,8 @@ class SignOffService:
         """Send a read request again. It then also reaches members who joined without access to history."""
 
         def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft, SignOffRequest, set[AuthorId], bool]:
-            request, people = (
-                _find_open_request(ledger, reminder.request),
-                _resolve_members(ledger, reminder.people),
-            )
+            request = _find_open_request(ledger, reminder.request)
+            people = _resolve_members(ledger, reminder.people)
             missing = ledger.asked_members(request) - ledger.answers_to(request).keys()
             if others := set(people) - missing:
                 message = f"the request does not wait for {ledger.view.join_names(others)}"
@@ -376,7 +374,8 @@ class SignOffService:
         """Sign and store the sign-off `mark`. Given an existing sign-off's id, report it as unchanged."""
 
         def build_reply(ledger: SignOffLedger) -> SignOffWritten:
-            item, title = cid_text(ledger.state.item), ledger.state.text_merge.title
+            item = cid_text(ledger.state.item)
+            title = ledger.state.text_merge.title
             if isinstance(mark, _SignOffDraft):
                 return SignOffWritten("", item, title, kind, ledger.describe_text(mark.base))
             base = getattr(load_versions(ledger.db, [mark])[0].record.body, "base", ())
@@ -387,7 +386,8 @@ class SignOffService:
         reply = await self._query_ledger(ref, build_reply)
         if not isinstance(mark, _SignOffDraft):
             return reply
-        view, state = self._publisher.people, mark.state
+        view = self._publisher.people
+        state = mark.state
         body = Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark)
         extra = mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {})
         draft = UnsignedRecord(
@@ -441,7 +441,8 @@ class SignOffService:
 
         If `expected_ids` is given, publish only if the current text consists of exactly those versions.
         """
-        files, me = self._env.store.files, self._env.keys.author
+        files = self._env.store.files
+        me = self._env.keys.author
         draft = await self._query_ledger(
             ref,
             lambda ledger: (
@@ -497,7 +498,8 @@ def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str])
 
     Raises DomainError if they cannot be signed.
     """
-    db, version = ledger.db, find_item(ledger.db, ref)
+    db = ledger.db
+    version = find_item(ledger.db, ref)
     check_readers_unchanged(db, ledger.view, ledger.state.item, shown_ids)
     if ledger.circle is None:
         raise DomainError(ErrorCode.CONFLICT, "only the pages and files of your teams can be signed")
@@ -519,7 +521,8 @@ def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str])
 
 def _fulfils_request(ledger: SignOffLedger, base: Collection[Cid], request: SignOffRequest) -> bool:
     """Tell whether signing `base` fulfils a read request: it must be the requested text or a later one."""
-    db, requested_ids = ledger.db, request.first.base
+    db = ledger.db
+    requested_ids = request.first.base
     if find_text_origins(db, base) == find_text_origins(db, requested_ids):
         return True
     is_current = ledger.describe_text(base).is_current

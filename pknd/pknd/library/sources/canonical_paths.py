@@ -25,7 +25,8 @@ def are_distinct_entries(left: Path, right: Path) -> bool:
         return False
     if left.parent in _WIKI_FOLDERS or right.parent in _WIKI_FOLDERS:
         return True
-    left_hashes, right_hashes = left.stem.split("-"), right.stem.split("-")
+    left_hashes = left.stem.split("-")
+    right_hashes = right.stem.split("-")
     if len(left_hashes) != len(right_hashes):
         return left_hashes[-1] == right_hashes[-1]
     return len(left_hashes) == 3 and left_hashes[0] == right_hashes[0] and left_hashes[1] != right_hashes[1]

@@ -51,7 +51,8 @@ def carry_over_metadata(
 
     `file_version` is the version last published from the file, and `digest` is the file's hash at that time.
     """
-    item, latest = file_version.body, newest.body
+    item = file_version.body
+    latest = newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
         return parsed
     old_text = parse_stored_text(db, files, file_version)

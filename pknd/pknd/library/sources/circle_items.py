@@ -44,7 +44,8 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
         return {}
     is_live = {item: live for item, _, _, live in rows}
     hashes = {key: source_hash(*path) for key, path in files.items()}
-    by_source, by_name = defaultdict[bytes, list[Cid]](list), defaultdict[bytes, list[Cid]](list)
+    by_source = defaultdict[bytes, list[Cid]](list)
+    by_name = defaultdict[bytes, list[Cid]](list)
     for item, source in _find_by_source_hash(db, circle, set(hashes.values())):
         by_source[source].append(item)
     for item, folder, name, _ in rows:
@@ -104,10 +105,8 @@ def link_to_existing_item(
 
     The file counts as unchanged if any stored version has the same content.
     """
-    records, sizes = (
-        [stored.record for stored in stored_versions(db, state.item) if stored.shown],
-        possible_sizes(parsed),
-    )
+    records = [stored.record for stored in stored_versions(db, state.item) if stored.shown]
+    sizes = possible_sizes(parsed)
     # Prefer a version that was imported from a file. Later versions with the same text differ only in
     # metadata.
     for version in (

@@ -53,7 +53,8 @@ class DuplicateItems:
     ) -> AsyncGenerator[Progress | Duplicates, None]:
         """List duplicate items. Delete this machine's spare copies if the request asks for that."""
         store = self._env.store
-        candidates, confirmed = await store.read(lambda db: list(self._find_candidates(db))), []
+        candidates = await store.read(lambda db: list(self._find_candidates(db)))
+        confirmed = []
         paired_items: set[Cid] = set()
         for done, pair in enumerate(candidates):
             yield Progress(done, len(candidates), format_path(pair.source.path))

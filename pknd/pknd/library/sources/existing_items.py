@@ -88,12 +88,14 @@ class ExistingItemMatcher:
             return source
         shown_versions = [stored.record for stored in stored_versions(db, source.item) if stored.shown]
         ancestry = Ancestry({version.id: version.replaces for version in shown_versions})
-        ancestor_ids, sizes = ancestry.upto([source.record]), possible_sizes(parsed)
+        ancestor_ids = ancestry.upto([source.record])
+        sizes = possible_sizes(parsed)
         # Where edits are kept, a merge has replaced the file's version at once.
         is_merging = merges_edits(db, source.item)
         matches_metadata = _has_same_metadata if source.file.content == file.content else _may_come_from_file
         for version in shown_versions:
-            payload, is_head = body_of(version).payload, version.id in state.heads
+            payload = body_of(version).payload
+            is_head = version.id in state.heads
             if (
                 version.id in ancestor_ids
                 or payload is None

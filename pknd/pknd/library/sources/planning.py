@@ -104,11 +104,9 @@ class AudienceRules:
             and (limit := clamp_audience(audience, self.embedding_audiences)) != audience
         ):
             label = limit if self.people is None else audience_label(self.people, limit)
-            audience, reason = (
-                limit,
-                f"only notes for {label} show it"
-                if self.embedding_audiences
-                else "no page shows or links it",
+            audience = limit
+            reason = (
+                f"only notes for {label} show it" if self.embedding_audiences else "no page shows or links it"
             )
         if self.saved_from is not None and widens_audience(self.saved_from, audience, self.people):
             return PRIVATE if widens_audience(
@@ -175,7 +173,8 @@ def plan_file(
     precondition = same_source(file.path, source, stored_source)
     if source is None or current is None:
         return FilePlan(file, *rules.decide(None), source, preconditions=(precondition,))
-    state, old_audience = state_of(db, source.item), current.record.audience or PUBLIC
+    state = state_of(db, source.item)
+    old_audience = current.record.audience or PUBLIC
     audience, reason = rules.decide(old_audience)
     make_plan = partial(FilePlan, preconditions=(precondition, not_ended_or_erased(state)))
     if state.ended:
@@ -205,7 +204,8 @@ def plan_file(
         and _may_be_unchanged(db, file, source, file_version or current)
     ):
         # Keep the old digests, so that the item gets the change once it is restored.
-        file, trash_warning = replace(source.file, path=file.path), _RESTORE_FIRST_WARNING
+        file = replace(source.file, path=file.path)
+        trash_warning = _RESTORE_FIRST_WARNING
     is_same = source.digest == file.digest and (
         is_fixed
         or not _needs_version(db, file, source, file_version, current, people.me, keep_metadata=keep_metadata)
@@ -310,18 +310,17 @@ def draft_file_version(
     )
     if (source := plan.source) is None or (current := current_version(db, source.item)) is None:
         return draft, None
-    item, state = source.item, state_of(db, source.item)
+    item = source.item
+    state = state_of(db, source.item)
     if plan.left is not None:
         if state.kind == ItemKind.PAGE and parsed.kind is ItemKind.NOTE:
             parsed = replace(parsed, kind=ItemKind.PAGE)
         # A colleague's item continues, whatever becomes of the user's copy of its file.
         lineage = state.lineage if is_own(state, people.me) else ()
         return replace(draft, parsed=parsed).with_fields(was=lineage), None
-    file_version, own_versions, title = (
-        (get_record(db, source.record) or current).record,
-        own_heads(db, state, people.me),
-        parsed.title,
-    )
+    file_version = (get_record(db, source.record) or current).record
+    own_versions = own_heads(db, state, people.me)
+    title = parsed.title
     if file_version.id in state.late_versions:
         file_version = current.record
     newest = own_versions[0] if own_versions else file_version
@@ -389,7 +388,9 @@ def _merge_bookmark(
     db: sqlite3.Connection, files: BlockFiles, existing: Record, parsed: ParsedContent, *, title: str
 ) -> tuple[ParsedContent, str | None]:
     """Merge an imported bookmark with the bookmark that the user already has."""
-    old_note, text, warning = "", parsed.text or "", None
+    old_note = ""
+    text = parsed.text or ""
+    warning = None
     if isinstance(existing.body, Item):
         try:
             old_note = read_bookmark_note(db, files, existing.body)
@@ -427,7 +428,8 @@ def draft_with_links(
     file_version = None if plan.source is None else get_record(db, plan.source.record)
     if file_version is None or not lacks_links(db, plan, links, me):
         return None
-    record, item = file_version.record, file_version.record.body
+    record = file_version.record
+    item = file_version.record.body
     # After old versions were dropped, the file's version may be an edited one.
     if not isinstance(item, Item) or not has_content(record, parsed):
         return None

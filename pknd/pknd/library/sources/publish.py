@@ -205,7 +205,9 @@ def plan_publication(
         repr(publish_input.parsed.title),
         confirmed=request.secret if request.widen is None else request.widen,
     )
-    parsed, file, file_content = publish_input.parsed, publish_input.file, publish_input.file_content
+    parsed = publish_input.parsed
+    file = publish_input.file
+    file_content = publish_input.file_content
     if file is None or file_content is None:
         if (url := request.url) is not None:
             existing = find_own_bookmark(db, me, url, kind=parsed.kind, audience=request.audience)
@@ -221,7 +223,8 @@ def plan_publication(
         if request.path is not None:
             check_audience(SavedFiles(db).audience_limit(db, parsed, None) or PUBLIC, audience)
         return PlannedWrite(UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata))
-    source, matcher = find_source(db, file), ExistingItemMatcher(db, me)
+    source = find_source(db, file)
+    matcher = ExistingItemMatcher(db, me)
     source = (
         matcher.match_file(db, file, file_content)
         if source is None
@@ -273,7 +276,8 @@ def plan_publication(
 def _new_bookmark(
     publish_input: PublishInput, request: PublishRequest, default_audience: str, default_lang: str
 ) -> PlannedWrite:
-    parsed, web_page = publish_input.parsed, publish_input.web_page
+    parsed = publish_input.parsed
+    web_page = publish_input.web_page
     audience = choose_audience(request.audience, parsed.audience, default_audience)
     warnings = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
     if audience != PRIVATE and (reason := _reason_to_stay_private(publish_input, request)) is not None:
@@ -295,7 +299,9 @@ def _update_bookmark(
     *,
     default_lang: str,
 ) -> PlannedWrite | UnchangedItem:
-    item, record, web_page = existing.record.body, existing.record, publish_input.web_page
+    item = existing.record.body
+    record = existing.record
+    web_page = publish_input.web_page
     old_audience = record.audience or PUBLIC
     if choose_audience(
         request.audience, publish_input.parsed.audience, old_audience
@@ -311,10 +317,8 @@ def _update_bookmark(
         # The text of a shared entry does not replace an article.
         web_page = WebPage()
     elif not request.replace_page and is_much_shorter(web_page, record):
-        web_page, facts = (
-            WebPage(),
-            {"url": request.url or "", "audience": audience_label(people, old_audience)},
-        )
+        web_page = WebPage()
+        facts = {"url": request.url or "", "audience": audience_label(people, old_audience)}
         problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
         warnings.append(Notice(problem, NextStep(Step.REPLACE_PAGE, facts)))
     if (

@@ -23,7 +23,8 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
     for _ in range(_MAX_CUTTING_DEPTH):
         if version is None or not isinstance(body := version.record.body, Item):
             return False
-        item, audience = version.record.item_id, version.record.audience
+        item = version.record.item_id
+        audience = version.record.audience
         if (
             body.feed
             or owner_of(db, item) != me

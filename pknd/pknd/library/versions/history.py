@@ -47,7 +47,8 @@ def read_history(
 
 
 def describe_version(stored: StoredRecord, number: int, state: ItemState, view: PeopleView) -> Version:
-    record, item = stored.record, stored.record.body
+    record = stored.record
+    item = stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     name, is_self_chosen = view.name(record.author)

@@ -89,7 +89,8 @@ async def _fetch_missing_texts(
     read_plan: Callable[[sqlite3.Connection], TextMerge],
     timeout_s: float,
 ) -> None:
-    clock, tried = asyncio.get_running_loop().time, set[Cid]()
+    clock = asyncio.get_running_loop().time
+    tried = set[Cid]()
     deadline = clock() + timeout_s
 
     def find_missing(db: sqlite3.Connection) -> StoredRecord | None:
@@ -145,7 +146,9 @@ async def stream_merged_text(
 
     `hidden` includes the user's hidden comments. Either flag records the text as saved to a file.
     """
-    store, me, data = env.store, env.keys.author, merged.text.encode()
+    store = env.store
+    me = env.keys.author
+    data = merged.text.encode()
     records = [version.record for version in merged.versions]
     record = next((candidate for candidate in records if candidate.author != me), records[0])
     if hidden or saves:

@@ -71,11 +71,10 @@ def _preview_pending_edits(
     """Return a page's text with the user's edits that its owner has yet to accept, or None if none apply."""
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
-    page, shown_ids = (
-        ItemText((version,), detail.text, detail.title, detail.tags, detail.media_type or ""),
-        detail.shown,
-    )
+    page = ItemText((version,), detail.text, detail.title, detail.tags, detail.media_type or "")
+    shown_ids = detail.shown
     for cid, edit in edits_sent_by(db, version.record.item_id, view.me).items():
         if edit.state == OPEN and len(shown_ids) < REPLACES and (changed := apply_edits(page, [edit])):
-            page, shown_ids = changed, (*shown_ids, cid_text(cid))
+            page = changed
+            shown_ids = (*shown_ids, cid_text(cid))
     return None if shown_ids == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown_ids)

@@ -43,7 +43,8 @@ class StoredSuggestion:
 
 def suggestions_among(db: sqlite3.Connection, comments: Sequence[StoredRecord]) -> list[StoredSuggestion]:
     """Find the suggested changes in an item's comments, each with the reply that accepts or declines it."""
-    patches, chars_by_author = [], Counter[AuthorId]()
+    patches = []
+    chars_by_author = Counter[AuthorId]()
     for record in (comment.record for comment in reversed(comments)):
         if (
             isinstance(record.body, Comment)

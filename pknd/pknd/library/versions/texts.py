@@ -69,7 +69,8 @@ class VersionTextLoader:
                 await self.load(version)
 
     async def _read(self, version: StoredRecord) -> str | None:
-        item, files = version.record.body, self._env.store.files
+        item = version.record.body
+        files = self._env.store.files
         if isinstance(item, Item) and item.payload is None:
             return ""
         return await self._env.store.read(

@@ -245,7 +245,8 @@ class _Transfer:
         The result is 0 if the reply states no length, and None if the peer has no such block. The sink is
         cleared if the peer sends the block from its start.
         """
-        sink, status = self._sink, head.status
+        sink = self._sink
+        status = head.status
         if status == 404:
             return None
         if status == 429:

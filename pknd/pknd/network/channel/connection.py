@@ -357,7 +357,8 @@ class Connection:
     async def _dispatch(
         self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests, envelope: m.Envelope, size: int
     ) -> None:
-        message, request = envelope.message, envelope.request
+        message = envelope.message
+        request = envelope.request
         if envelope.reply is not None:
             # A reply that arrives after its timeout is no fault, but counts as unrequested traffic.
             if not await self._own_requests.on_reply(envelope.reply, message):

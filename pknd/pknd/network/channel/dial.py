@@ -168,7 +168,8 @@ class DialClient:
         if connected_socket is None:
             websocket, tunnel = await self._open_direct_or_proxied(host, port)
         else:
-            websocket, tunnel = await self._open_on_socket(connected_socket, port), None
+            websocket = await self._open_on_socket(connected_socket, port)
+            tunnel = None
         frames = FrameSocket(websocket, lambda: _abort(websocket), close_seconds=self._limits.close_seconds)
         try:
             certificate = _peer_certificate(websocket)

@@ -196,7 +196,8 @@ class Network:
         except AddressUnavailable:
             if not may_wait:
                 raise
-            self.pending_address, self.port = listen, listen.port
+            self.pending_address = listen
+            self.port = listen.port
             self._local = replace(self._local, port=self.port)
         dial_client = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
         self._clients = _Clients(dial_client, BulkClient(self._limits))
@@ -212,7 +213,8 @@ class Network:
 
     async def stop(self) -> None:
         """End all connections, telling the peers, and stop listening."""
-        clients, self._clients = self._clients, None
+        clients = self._clients
+        self._clients = None
         self._listener.stop_listening()
         for connection in self._registry:
             await connection.close(CloseCode.GOING_AWAY, "stopping")
@@ -465,15 +467,23 @@ class Network:
 
     async def _fetch_block(self, connection: Connection, cid: Cid, max_bytes: int) -> bytes | None:
         bulk, source = self._bulk_client_and_source(connection)
-        is_low_latency, is_alive = connection.is_low_latency, lambda: not connection.closed
         return await bulk.fetch(
-            source, cid, max_bytes=max_bytes, is_alive=is_alive, is_low_latency=is_low_latency
+            source,
+            cid,
+            max_bytes=max_bytes,
+            is_alive=lambda: not connection.closed,
+            is_low_latency=connection.is_low_latency,
         )
 
     async def _receive_block(self, connection: Connection, cid: Cid, sink: BlockSink) -> bool:
         bulk, source = self._bulk_client_and_source(connection)
-        is_low_latency, is_alive = connection.is_low_latency, lambda: not connection.closed
-        return await bulk.receive(source, cid, sink, is_alive=is_alive, is_low_latency=is_low_latency)
+        return await bulk.receive(
+            source,
+            cid,
+            sink,
+            is_alive=lambda: not connection.closed,
+            is_low_latency=connection.is_low_latency,
+        )
 
     def _bulk_client_and_source(self, connection: Connection) -> tuple[BulkClient, BlockSource]:
         port = connection.remote[1] if connection.outbound else connection.peer.port

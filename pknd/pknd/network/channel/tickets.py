@@ -66,7 +66,8 @@ async def read_ticket(connection: socket.socket) -> bytes | None:
     if connection.recv(1, socket.MSG_PEEK) != TICKET_PREFIX[:1]:
         return None
     # The bytes are taken as they come: half a ticket that stayed in the socket would keep the loop busy.
-    ticket, length = b"", len(TICKET_PREFIX) + TICKET_BYTES
+    ticket = b""
+    length = len(TICKET_PREFIX) + TICKET_BYTES
     while len(ticket) < length and (part := await loop.sock_recv(connection, length - len(ticket))):
         ticket += part
     return ticket

@@ -182,7 +182,8 @@ class TransferPool:
 
     def _resolve_futures(self) -> None:
         with self._lock:
-            finished_jobs, self._finished_jobs = self._finished_jobs, []
+            finished_jobs = self._finished_jobs
+            self._finished_jobs = []
         for job in finished_jobs:
             job.is_finished = True
             if job.future.done():

@@ -69,7 +69,8 @@ class Tunnel:
         return self.make_error(f"did not connect (status {status})")
 
     async def _send_connect(self, connection: socket.socket) -> int:
-        loop, target = asyncio.get_running_loop(), _format_authority(self.host, self.port)
+        loop = asyncio.get_running_loop()
+        target = _format_authority(self.host, self.port)
         lines = [f"CONNECT {target} HTTP/1.1", f"Host: {target}"]
         if self.proxy.user or self.proxy.password:
             login = f"{self.proxy.user or ''}:{self.proxy.password or ''}"

@@ -101,10 +101,8 @@ class BlockWriter:
                 self._write_task = asyncio.ensure_future(self._write_group(self._group))
                 written_cids = await asyncio.shield(self._write_task)
                 lost = [received.cid for received in self._group if received.cid not in written_cids]
-                written, self._group = (
-                    [received for received in self._group if received.cid in written_cids],
-                    [],
-                )
+                written = [received for received in self._group if received.cid in written_cids]
+                self._group = []
                 await self._on_written(written, lost)
 
     async def _wait_for_full_group(self) -> None:
@@ -136,7 +134,8 @@ class BlockWriter:
     async def _write_group(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
         if any(isinstance(received.block, PartialFile) for received in group):
             await asyncio.to_thread(self._adopt_files, group)
-        store, row = self._env.store, self._item.row
+        store = self._env.store
+        row = self._item.row
 
         def insert_blocks(db: sqlite3.Connection) -> set[Cid]:
             written_cids = set(

@@ -46,7 +46,8 @@ _REJOIN_INTERVAL_S = 10.0
 
 This happens only while others deliver blocks, so that a download from failing sources still ends.
 """
-_AUTHOR_PREFERENCE, _OTHER_PREFERENCE = 0.0, 1.0
+_AUTHOR_PREFERENCE = 0.0
+_OTHER_PREFERENCE = 1.0
 
 
 @dataclass(slots=True)
@@ -58,7 +59,8 @@ class ChangeSignal:
 
     def notify(self) -> None:
         self.count += 1
-        event, self._event = self._event, asyncio.Event()
+        event = self._event
+        self._event = asyncio.Event()
         event.set()
 
     async def wait_for_change(self, count: int) -> None:
@@ -175,16 +177,19 @@ class ContentDownload:
                 continue
             if self.is_abandoned and self._missing.window:
                 return False
-            now, connection_changes = self._env.monotonic(), self._env.store.changes.count(Topic.CONNECTIONS)
+            now = self._env.monotonic()
+            connection_changes = self._env.store.changes.count(Topic.CONNECTIONS)
             if now >= self._next_source_check or connection_changes != self._connection_changes:
-                self._next_source_check, self._connection_changes = now + _TICK_S, connection_changes
+                self._next_source_check = now + _TICK_S
+                self._connection_changes = connection_changes
                 self._update_sources()
                 self._report_progress(now)
             if not self._writer.is_full:
                 for effect in self._schedule.next(now):
                     self._apply_effect(effect, tasks)
             if self._is_stuck(now):
-                last_resort, self.last_resort = self.last_resort, None
+                last_resort = self.last_resort
+                self.last_resort = None
                 if last_resort is None or not await last_resort():
                     return False
                 while self._sources:

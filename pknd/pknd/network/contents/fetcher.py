@@ -192,12 +192,11 @@ class Fetcher:
 
     async def run(self) -> None:
         """Fetch texts in the background, a step at a time. New rounds go before those in progress."""
-        clock, seen_peers, size_limits = (
-            self._env.monotonic,
-            WeakSet[Connection](),
-            await self._compute_size_limits(),
-        )
-        waiting, active = list[_FetchRound](), deque[tuple[_FetchRound, AsyncIterator[bool]]]()
+        clock = self._env.monotonic
+        seen_peers = WeakSet[Connection]()
+        size_limits = await self._compute_size_limits()
+        waiting = list[_FetchRound]()
+        active = deque[tuple[_FetchRound, AsyncIterator[bool]]]()
         while True:
             self._has_new_work &= bool(
                 self._env.store.changes.missing_content_rows or (active and active[0][0].is_first)
@@ -253,7 +252,8 @@ class Fetcher:
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
         so. Without `dial` only connected peers are asked.
         """
-        row, cid = stored.rowid, stored.record.id
+        row = stored.rowid
+        cid = stored.record.id
         if await self._env.store.read(lambda db: is_in_row(db, cid, row) and is_complete(db, row)):
             yield None
             return
@@ -290,7 +290,8 @@ class Fetcher:
         item = stored.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
-        record, row = stored.record, stored.rowid
+        record = stored.record
+        row = stored.rowid
 
         def on_absent(device: DeviceId) -> None:
             # Other devices may not have fetched the text yet, or may not see it.
@@ -323,10 +324,8 @@ class Fetcher:
             )
         try:
             # A connected author is quicker than the mailbox. An offline author may stay away for days.
-            fetch_from_mailbox, is_connected = (
-                self.fetch_from_mailbox,
-                stored.record.author in self._network.connected_authors(),
-            )
+            fetch_from_mailbox = self.fetch_from_mailbox
+            is_connected = stored.record.author in self._network.connected_authors()
             complete = (
                 fetch_from_mailbox is not None and not is_connected and await fetch_from_mailbox(stored)
             )
@@ -359,7 +358,8 @@ class Fetcher:
 
     async def _compute_size_limits(self) -> dict[AuthorId, int]:
         """Return the size up to which each author's contents are fetched in the background."""
-        view, size_limits = self._people.view, dict[AuthorId, int]()
+        view = self._people.view
+        size_limits = dict[AuthorId, int]()
         for has_room, farthest, size in (
             (await self._retention.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
             (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
@@ -371,7 +371,9 @@ class Fetcher:
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
         """Update `size_limits`, and return the rows whose content is newly missing or newly within them."""
-        store, me, new_limits = self._env.store, self._env.keys.author, await self._compute_size_limits()
+        store = self._env.store
+        me = self._env.keys.author
+        new_limits = await self._compute_size_limits()
         if store.files.damaged_cids and self._connections():
             # Damaged blocks of own items are deleted only on request, since no other device may have them.
             await store.write(lambda db: mark_damaged_as_missing(db, store.files, except_author=me))
@@ -409,7 +411,9 @@ class Fetcher:
         rows = [] if not peers else await read(missing_content_rows) if round_.peer else round_.rows
         if round_.peer or not round_.is_first:
             # Most of these contents are still unavailable, and one request can ask about many.
-            candidate_rows, rows, round_.rows = rows, [], []
+            candidate_rows = rows
+            rows = []
+            round_.rows = []
             for part in slice_into_batches(candidate_rows, MAX_IDS_PER_REQUEST):
                 contents = await read(partial(find_eligible, rows=part))
                 round_.rows += [] if round_.peer else [content.row for content in contents]
@@ -435,7 +439,8 @@ class Fetcher:
         A content whose signer is connected stays in, because the signer's refusal is counted only in a
         download.
         """
-        devices, withheld = {peer.peer.device for peer in peers}, self.withheld.demoted_records
+        devices = {peer.peer.device for peer in peers}
+        withheld = self.withheld.demoted_records
         doubtful = {
             content.cid
             for content in contents
@@ -448,7 +453,8 @@ class Fetcher:
         self, contents: Sequence[MissingContent], peers: list[Connection]
     ) -> AsyncIterator[None]:
         """Fetch contents, and yield after each step."""
-        read, remaining = self._env.store.read, dict[int, Record]()
+        read = self._env.store.read
+        remaining = dict[int, Record]()
         for stored in await read(partial(_read_current_records, contents=contents)):
             if stored.record.author == self._env.keys.author or _has_text(stored.record):
                 remaining[stored.rowid] = stored.record

@@ -32,14 +32,17 @@ from pknd.storage.store.contents.missing import missing_content_rows, missing_co
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.rows import slice_into_batches
 
-_FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 1.0, 3600.0
+_FIRST_RETRY_SECONDS = 1.0
+_MAX_RETRY_SECONDS = 3600.0
 MAX_CONTENT_DIVISOR = 10
 """One content of a trusted person may take a tenth of `max_disk`, which is free while `has_room` holds."""
-TURN_SECONDS, _TURN_BYTES_PER_SECOND = 5.0, 2 * 1024 * 1024
+TURN_SECONDS = 5.0
+_TURN_BYTES_PER_SECOND = 2 * 1024 * 1024
 _FILES_SHARE = 0.7
 """Share of `max_disk` up to which a circle's files are fetched. The rest is for its records and texts."""
 _REPLAN_SECONDS = 600.0
-_MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.5, 30.0
+_MIN_PAUSE_SECONDS = 0.5
+_MAX_PAUSE_SECONDS = 30.0
 _PAUSE_FACTOR = 10
 """Planning reads all files of all circles, so the pause after it lasts this many times as long."""
 _TIME_SLICE_SECONDS = 2.0
@@ -127,7 +130,8 @@ class ContentMirror:
         self._helper_wake.set()
 
     async def alerts(self) -> list[Alert]:
-        view, full_circles = self._people.view, set(self._without_room.values())
+        view = self._people.view
+        full_circles = set(self._without_room.values())
         return await self._env.store.read(lambda db: circle_alerts(db, view, full_circles=full_circles))
 
     async def run(self) -> None:
@@ -148,7 +152,8 @@ class ContentMirror:
         if self._settings is not self._config.config or neighbours.difference(self._neighbours):
             self._retries.retry_now()
         self._settings, self._neighbours = self._config.config, WeakSet(neighbours)
-        plan, trusted_ids = await self._make_plan(), await self._find_missing_of_trusted()
+        plan = await self._make_plan()
+        trusted_ids = await self._find_missing_of_trusted()
         # The fetcher downloads the short texts, in larger batches.
         short_texts = [text for text in plan.texts if text.is_head and text.size <= BACKGROUND_BYTES]
         texts = [text for text in plan.texts if not text.is_head or text.size > BACKGROUND_BYTES]
@@ -177,12 +182,10 @@ class ContentMirror:
         )
 
     async def _make_plan(self) -> MirrorPlan:
-        env, view, helper, started_at = (
-            self._env,
-            self._people.view,
-            self._config.config.helper,
-            self._env.monotonic(),
-        )
+        env = self._env
+        view = self._people.view
+        helper = self._config.config.helper
+        started_at = self._env.monotonic()
         plan = await env.store.read(
             lambda db: plan_mirror(db, view, env.keys.device, helper=helper, now=env.now())
         )
@@ -196,10 +199,8 @@ class ContentMirror:
         config = self._config.config
         if not config.helper or not await self._retention.has_room():
             return []
-        trusted, max_size = (
-            self._people.view.trusted,
-            config.disk_limit(self._env.home) // MAX_CONTENT_DIVISOR,
-        )
+        trusted = self._people.view.trusted
+        max_size = config.disk_limit(self._env.home) // MAX_CONTENT_DIVISOR
         missing = await self._env.store.read(
             lambda db: [
                 content.id
@@ -224,7 +225,8 @@ class ContentMirror:
             yield
 
     async def _fetch_texts(self, texts: Sequence[CircleContent]) -> None:
-        done_rows, peers = set[int](), list(self._network.connections.values())
+        done_rows = set[int]()
+        peers = list(self._network.connections.values())
         for part in slice_into_batches(
             [text for text in texts if text.size <= BACKGROUND_BYTES], _BATCH_SIZE
         ):

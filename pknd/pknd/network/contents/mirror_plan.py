@@ -46,7 +46,9 @@ def plan_mirror(
     me = view.me
     plan = MirrorPlan(missing_texts(db, view.circles))
     for file in list_shared_files(db, view, view.circles, now=now):
-        content, announced_at, holders = file.content, file.copies.get((me, device)), file.holders
+        content = file.content
+        announced_at = file.copies.get((me, device))
+        holders = file.holders
         if announced_at is not None and not content.is_stored:
             plan.lost_files.append(content)
         elif announced_at is not None:

@@ -123,7 +123,9 @@ class MissingBlocks:
         Raises:
             ReadBackFailed: blocks were gone again too often.
         """
-        files, row, payload = self._env.store.files, self._item.row, self._payload
+        files = self._env.store.files
+        row = self._item.row
+        payload = self._payload
 
         def count_if_complete(db: sqlite3.Connection) -> int | None:
             if (
@@ -154,7 +156,8 @@ class MissingBlocks:
             raise ReadBackFailed(self._env.store.path)
 
     async def _skip_stored_blocks(self, unchecked: Sequence[WantedBlock]) -> None:
-        files, row = self._env.store.files, self._item.row
+        files = self._env.store.files
+        row = self._item.row
 
         def read_stored(db: sqlite3.Connection) -> tuple[dict[Cid, StoredBlock], dict[Cid, bytes]]:
             # Blocks that the disk has damaged, and those of an own file that has changed, count as missing.

@@ -27,7 +27,8 @@ class ReadAhead:
 
     async def read_block(self, cid: Cid) -> bytes | None:
         """Return a block, or None if it is not stored. Raises OriginalChanged."""
-        task, prefetched_cid = self._prefetch_task, self._prefetched_cid
+        task = self._prefetch_task
+        prefetched_cid = self._prefetched_cid
         self._prefetch_task = self._prefetched_cid = None
         if task is not None and prefetched_cid == cid:
             with contextlib.suppress(OriginalChanged):

@@ -45,7 +45,8 @@ def batch_small_contents(records: Iterable[Record]) -> Iterator[list[SmallConten
             continue
         if total + size > m.MAX_RECORD_BYTES or len(batch) == m.MAX_IDS_PER_REQUEST:
             yield batch
-            batch, total = [], 0
+            batch = []
+            total = 0
         batch.append(SmallContent(record, payload.cid, size))
         total += size
     if batch:

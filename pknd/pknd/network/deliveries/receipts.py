@@ -31,7 +31,8 @@ from pknd.storage.store.rows import slice_into_batches
 
 _GATHER_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
-_FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS = 0.5, 600.0
+_FIRST_RETRY_SECONDS = 0.5
+_MAX_RETRY_SECONDS = 600.0
 _PAUSE_SECONDS_PER_RECORD = 0.002
 """Pause after a round for each record in it, so that the requests do not slow down a large import."""
 _REPLY_SECONDS = 10.0
@@ -51,7 +52,9 @@ class Receipts:
     def __init__(
         self, env: Environment, people: CurrentView, may_see: Callable[[Connection, bytes], bool]
     ) -> None:
-        self._store, self._people, self._may_see = env.store, people, may_see
+        self._store = env.store
+        self._people = people
+        self._may_see = may_see
         self._wakeups: dict[Connection, Wakeup] = {}
         self._now = env.now
         self._unconfirmed: dict[Connection, tuple[int, int]] = {}
@@ -123,7 +126,8 @@ class Receipts:
 
     async def _collect_receipts(self, connection: Connection) -> int:
         """Ask a peer for the receipts that it could give, and return the number of records asked about."""
-        view, peer = self._people.view, connection.peer.author
+        view = self._people.view
+        peer = connection.peer.author
 
         def list_pending(db: sqlite3.Connection) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
             audiences = deliveries.pending_audiences(db)
@@ -153,7 +157,8 @@ class Receipts:
     async def _store_receipts(
         self, pending: Sequence[PendingDelivery], receipts: bytes, *, is_own_device: bool
     ) -> None:
-        delivered, copied = [], []
+        delivered = []
+        copied = []
         for record, receipt in zip(pending, receipts, strict=False):
             if receipt == (m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD):
                 delivered.append(record.sealed_id)

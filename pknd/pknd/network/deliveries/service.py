@@ -46,7 +46,8 @@ from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.store import Store
 
-SAFE, FAILING = "safe", "failing"
+SAFE = "safe"
+FAILING = "failing"
 _STAGE_NAMES: Mapping[int, str] = {
     DeliveryStage.LOCAL: LOCAL,
     DeliveryStage.OWN_DEVICES: OWN_DEVICES,
@@ -91,7 +92,10 @@ class Deliveries:
         mailboxes: MailboxAccess,
     ) -> None:
         self._mailboxes = mailboxes
-        self._store, self._people, self._network, self._receipts = store, people, network, receipts
+        self._store = store
+        self._people = people
+        self._network = network
+        self._receipts = receipts
         self._counts: list[UndeliveredCounts] = []
         self._counts_stamp = self._stage_stamp = -1
         self._team_stage: DeliveryStage | None = None
@@ -101,7 +105,8 @@ class Deliveries:
         if (
             stamp := self._store.changes.count(*_DELIVERY_TOPICS)
         ) != self._counts_stamp and not self._store.is_damaged:
-            self._counts, self._counts_stamp = await self._store.read(count_undelivered), stamp
+            self._counts = await self._store.read(count_undelivered)
+            self._counts_stamp = stamp
         groups = (self._describe_tally(row) for row in self._counts if self._has_readers(row.audience))
         return tuple(filter(_count_records, groups))
 
@@ -110,7 +115,8 @@ class Deliveries:
 
         Only missing receipts decide, so the alert does not reveal whom they trust.
         """
-        stalled, view = self._stalled_friends(), self._people.view
+        stalled = self._stalled_friends()
+        view = self._people.view
         if not stalled or not any(
             group.audience == TRUSTED and group.pages for group in await self.undelivered()
         ):
@@ -144,14 +150,16 @@ class Deliveries:
             return FAILING
         if (stamp := self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)) != self._stage_stamp:
             work = partial(pending_stage, audiences=self._people.view.circles)
-            self._team_stage, self._stage_stamp = await self._store.read(work), stamp
+            self._team_stage = await self._store.read(work)
+            self._stage_stamp = stamp
         if self._team_stage is not None:
             return _STAGE_NAMES.get(self._team_stage)
         return None if await self._may_depend_on_former_member() else SAFE
 
     async def _may_depend_on_former_member(self) -> bool:
         """Tell whether a team has been silent since it lost a member, who may have given the only receipt."""
-        view, online = self._people.view, self._network.connected_authors()
+        view = self._people.view
+        online = self._network.connected_authors()
         offline_teams = {
             team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
         }
@@ -191,7 +199,8 @@ class Deliveries:
 
     async def last_heard(self) -> tuple[LastHeard, ...]:
         """Return the most recently seen colleague of each team in which no colleague is online."""
-        view, online = self._people.view, self._network.connected_authors()
+        view = self._people.view
+        online = self._network.connected_authors()
         offline_teams = {
             team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
         }
@@ -209,17 +218,16 @@ class Deliveries:
 
         If no reader is connected, the mailbox first gets a moment to post it.
         """
-        read_stages, stamp = (
-            partial(delivery_stages, ids=[parse_cid(record)]),
-            self._store.changes.count(Topic.RECEIPTS),
-        )
+        read_stages = partial(delivery_stages, ids=[parse_cid(record)])
+        stamp = self._store.changes.count(Topic.RECEIPTS)
         if (rows := await self._store.read(read_stages)) and not self._is_online(audience := rows[0][2]):
             await self._flush_mailboxes(audience)
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             rows = await self._store.read(read_stages)
         for _, kind, audience, stage in rows:
             if self._has_readers(audience):
-                files, comments = int(kind == "file"), int(kind == "comment")
+                files = int(kind == "file")
+                comments = int(kind == "comment")
                 return self._describe_tally(
                     UndeliveredCounts(audience, stage, 1 - files - comments, files, comments)
                 )
@@ -227,12 +235,14 @@ class Deliveries:
 
     async def _status_of_private(self, record: str) -> Undelivered | None:
         """Warn a user who may expect a mailbox to carry a private item to their other machine."""
-        me, reason = self._people.view.me, self._mailboxes.explain_obstacle("private")
+        me = self._people.view.me
+        reason = self._mailboxes.explain_obstacle("private")
         if reason is None or me in self._network.connected_authors():
             return None
 
         def work(db: sqlite3.Connection) -> Undelivered | None:
-            stored, removed = get_record(db, parse_cid(record)), removed_devices(db)
+            stored = get_record(db, parse_cid(record))
+            removed = removed_devices(db)
             machine_count = sum((me, device) not in removed for device in devices_of(db, me))
             needs_warning = stored and stored.record.audience == "private" and machine_count > 1
             return Undelivered("private", LOCAL, reason=reason) if needs_warning else None
@@ -274,10 +284,8 @@ class Deliveries:
                 for time, audience, stage in (comment_stages(db, own_comments) if own_comments else ())
                 if self._has_readers(audience)
             }
-            head, is_posted = (
-                get_record(db, heads[0]) if text or files else None,
-                (text or files) == DeliveryStage.MAILBOX,
-            )
+            head = get_record(db, heads[0]) if text or files else None
+            is_posted = (text or files) == DeliveryStage.MAILBOX
             reason = (
                 self._mailboxes.explain_obstacle(head.record.audience or "", is_posted=is_posted)
                 if head
@@ -293,7 +301,8 @@ class Deliveries:
 
     def _describe_tally(self, tally: UndeliveredCounts) -> Undelivered:
         audience, stage, pages, files, comments, deletions, changes = tally
-        view, person = self._people.view, only_member(audience)
+        view = self._people.view
+        person = only_member(audience)
         label = audience_label(view, audience) if person is None else view.name(person)[0]
         if not recipients(view, audience):
             deletions = changes = 0

@@ -20,7 +20,9 @@ async def caught_up_with_devices(
     env: Environment, channel: Network, dialer: Dialer, sync: Sync, exchange: StateExchange, seconds: float
 ) -> None:
     """Wait for the records of all connected peers, and of the user's reachable devices."""
-    store, me, connections = env.store, env.keys.author, channel.connections
+    store = env.store
+    me = env.keys.author
+    connections = channel.connections
 
     def have_own_state() -> bool:
         return all(

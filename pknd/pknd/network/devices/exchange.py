@@ -120,10 +120,8 @@ class StateExchange:
                 # The daemon must be notified of signed changes, such as a new key, even if the connection
                 # ends.
                 blocks = await asyncio.shield(sign_state())
-                new_blocks, own_device.known_blocks = (
-                    [block for block in blocks if block not in own_device.known_blocks],
-                    set(blocks),
-                )
+                new_blocks = [block for block in blocks if block not in own_device.known_blocks]
+                own_device.known_blocks = set(blocks)
                 for message in _split_into_messages(new_blocks):
                     await connection.send(message)
                 await own_device.wakeup.wait()
@@ -147,7 +145,9 @@ class StateExchange:
             raise ChannelError(CloseCode.OVER_BUDGET, "the own state is too large")
         if message.more:
             return
-        blocks, own_device.batch, own_device.batch_bytes = own_device.batch, [], 0
+        blocks = own_device.batch
+        own_device.batch = []
+        own_device.batch_bytes = 0
         stored_blocks = set(await self._env.store.read(lambda db: self._own_state(db).blocks()))
         records = await asyncio.to_thread(
             _decode_and_verify, (block for block in blocks if block not in stored_blocks)
@@ -188,7 +188,8 @@ class StateExchange:
                     await (self._config.unset(key) if text is None else self._config.set(key, text))
                 except (DomainError, OSError) as error:
                     log.event("devices.bad_setting", LogLevel.WARNING, key=key, error=str(error))
-        topics, self._pending_topics = topics | self._pending_topics, set()
+        topics = topics | self._pending_topics
+        self._pending_topics = set()
         if topics:
             for own_device in self._own_devices.values():
                 own_device.wakeup.set()
@@ -213,7 +214,8 @@ def _split_into_messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:
     for block in blocks:
         if len(part) == m.MAX_FETCHED_RECORDS or size + len(block) > m.MAX_RECORD_BYTES:
             yield m.Own(tuple(part), more=True)
-            part, size = [], 0
+            part = []
+            size = 0
         part.append(block)
         size += len(block)
     if part:

@@ -59,7 +59,8 @@ class DeviceInvitations:
         Raises:
             DomainError: the recovery words are needed or wrong, or a limit is exceeded.
         """
-        env, minutes = self._env, DEFAULT_MINUTES if request.minutes is None else request.minutes
+        env = self._env
+        minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
         if not 1 <= minutes <= MAX_MINUTES:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,

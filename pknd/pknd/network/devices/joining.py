@@ -96,7 +96,8 @@ class DeviceJoin:
         Raises:
             DomainError: the home is another person's, or the inviter was not reached or refused.
         """
-        home, is_new = self.home, not self.home.database.exists()
+        home = self.home
+        is_new = not self.home.database.exists()
         owner = read_author_id(home.keys) or (None if is_new else read_database_owner(home.database) or b"")
         if owner is not None and not self.invitation.is_by(AuthorId(owner)):
             raise DomainError(

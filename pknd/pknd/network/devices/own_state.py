@@ -51,7 +51,8 @@ class OwnState:
         A home that has never shared its state may be an old backup, so its values yield to all others.
         `is_source` says that the home is no backup, since the user invites a device from it.
         """
-        db, keys = self.db, self.env.keys
+        db = self.db
+        keys = self.env.keys
         if removed_at(db, keys.author, keys.device) is not None:
             return set()
         name_if_unnamed(db, keys.device)
@@ -81,7 +82,8 @@ class OwnState:
 
     def apply_records(self, records: Sequence[Record]) -> set[str]:
         """Apply the verified records of another device, and return the topics that have changed."""
-        db, topics = self.db, set()
+        db = self.db
+        topics = set()
         for record in sorted(records, key=lambda record: record.kind != "device"):
             if record.is_standing and ingest(db, record, now=self.env.now()).status is IngestStatus.ADDED:
                 topics.add(record.kind)
@@ -101,7 +103,8 @@ class OwnState:
 
         A device that got a new key before it learned of a removal would pass the key on to the thief.
         """
-        db, me = self.db, self.env.keys.author
+        db = self.db
+        me = self.env.keys.author
         own_rows = db.execute(
             "SELECT block FROM record WHERE kind = 'device' AND author = ?1 UNION ALL"
             " SELECT block FROM device_retraction AS said JOIN record ON record.rowid = said.record"
@@ -141,7 +144,8 @@ class OwnState:
     def _replace_void_settings(self) -> set[str]:
         """Sign replacements for the settings that a device's removal has made void."""
         void_settings = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
-        values, topics = self._read_values() if void_settings else {}, set()
+        values = self._read_values() if void_settings else {}
+        topics = set()
         for setting, _, received in void_settings:
             value = seen = values.get(setting.key, UNSET)
             if setting.topic == CONFIG and received is not None:
@@ -162,7 +166,8 @@ class OwnState:
     def _find_newer_settings(self, records: Iterable[Record]) -> list[OwnSetting]:
         me = self.env.keys.author
         latest = {key: stored.setting for key, stored in stored_settings(self.db).items()}
-        newer, devices = {}, devices_of(self.db, me)
+        newer = {}
+        devices = devices_of(self.db, me)
         for record in records:
             setting = own_setting(record, me)
             is_valid = record.by in devices or is_listed_as_valid(self.db, record)
@@ -172,7 +177,8 @@ class OwnState:
 
     def _write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
         """Write settings into the tables, and return the keys of those that changed without an error."""
-        values, written_keys = self._read_values(), set()
+        values = self._read_values()
+        written_keys = set()
         for topic_name, topic in TOPICS.items():
             changed = [
                 setting

@@ -114,7 +114,8 @@ def _read_petnames(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    person, petname = AuthorId(_parse_key(name)), validate_petname(value.decode() or None)
+    person = AuthorId(_parse_key(name))
+    petname = validate_petname(value.decode() or None)
     petnames = {person: petname}
     if petname is not None and (holder := holder_of_petname(db, petname)) not in (None, person):
         # If one of them kept the name, `--to NAME` would reach the wrong person on one of the machines.
@@ -239,7 +240,8 @@ def _read_addresses(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def _write_address(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    fields, device = _decode_fields(value), DeviceId(_parse_key(name))
+    fields = _decode_fields(value)
+    device = DeviceId(_parse_key(name))
     address = fields.text("address", limits.NAME_BYTES)
     parse_address(address)
     if device != keys.device:
@@ -281,7 +283,8 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
                 remove_watch(db, watch.name)
         return
     fields = _decode_fields(value)
-    author, tags = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES), fields.take("tags")
+    author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
+    tags = fields.take("tags")
     watch = SavedWatch(
         fields.text("name", _MAX_TEXT_BYTES),
         fields.text("query", _MAX_TEXT_BYTES, least=0),
@@ -373,10 +376,8 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
     if digest_of(first_url).hex() != name:
         raise ValueError("a feed under another name")
     parse_web_address(url)
-    existing, tags = (
-        existing or feed_by_url(db, url),
-        checked_list(fields.take("tags"), "tags", 0, len(value)),
-    )
+    existing = existing or feed_by_url(db, url)
+    tags = checked_list(fields.take("tags"), "tags", 0, len(value))
     feed = replace(
         existing or StoredFeed(0, url, due=added + _FIRST_FEED_CHECK_MS),
         first_url=min(first_url, existing.first_url) if existing else first_url,

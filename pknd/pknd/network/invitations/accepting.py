@@ -71,7 +71,8 @@ class JoinService:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
         """
         content = self.check_invitation(request.invitation)
-        petname, now = self._check_petname(request.petname, content), self._env.now()
+        petname = self._check_petname(request.petname, content)
+        now = self._env.now()
         text = write_invitation(content)
         is_offer = content.kind is Kind.CIRCLE and (
             is_offer or await self._env.store.read(lambda db: is_introduction_link(db, self._env, content))
@@ -182,7 +183,9 @@ class JoinService:
             raise confirm_switch_error(self._people.view, current_circle, rival, by_link=True)
         await store.write(lambda db: follow_variant(db, rival.id, rival.root))
         await self._people.on_circles_changed(())
-        attempt.end_reason, attempt.circle, attempt.inviter = None, rival.id, rival.owner
+        attempt.end_reason = None
+        attempt.circle = rival.id
+        attempt.inviter = rival.owner
 
     def check_invitation(self, text: str) -> Invitation:
         """Parse an invitation, and refuse it if it cannot work. No connection is made."""
@@ -211,7 +214,8 @@ class JoinService:
 
     def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
         """Check the petname now, since the user may be away when the inviter answers."""
-        petname, view = validate_petname(requested), self._people.view
+        petname = validate_petname(requested)
+        view = self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "this link is for a team, not a person", "leave out the name"
@@ -227,7 +231,8 @@ class JoinService:
         return petname
 
     async def _describe_join(self, saved: SavedInvitation, attempt: JoinAttempt | None) -> shapes.Joining:
-        content, inviter = saved.content, None if attempt is None else attempt.inviter
+        content = saved.content
+        inviter = None if attempt is None else attempt.inviter
         ended = saved.end_reason if attempt is None else attempt.end_reason
         state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
         view = self._people.view

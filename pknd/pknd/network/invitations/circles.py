@@ -116,7 +116,8 @@ class CircleAdmission:
         async with self._announce_lock:
             if len(self._unannounced) > 1:
                 await asyncio.sleep(_ANNOUNCE_SECONDS)
-            batch, self._unannounced = self._unannounced, []
+            batch = self._unannounced
+            self._unannounced = []
             if batch:
                 await self._people.on_circles_changed(
                     [record for _, guest_records in batch for record in guest_records]
@@ -236,7 +237,8 @@ async def join_if_listed(
     """
 
     def join(db: sqlite3.Connection) -> AuthorId | NoTeamOfTwo | None:
-        me, key = env.keys.author, invitation_to_link(saved).key
+        me = env.keys.author
+        key = invitation_to_link(saved).key
         if (rival := find_invited_variant(db, me, audience, saved.content, key)) is not None:
             if needs_consent(db, me, audience):
                 raise NeedsConsent(rival)

@@ -80,7 +80,8 @@ class Introducers:
             raise ConnectionError("not asked, because the setting reach is off")
         connection = await dial_through(self.network, address, invitation)
         if (relay := connection.route.relay) is not None and invitation.is_by(connection.peer.author):
-            memory, pair = self.reach.memory, (connection.peer.author, relay.author)
+            memory = self.reach.memory
+            pair = (connection.peer.author, relay.author)
             if pair not in memory.inviters:
                 memory.inviters.append(pair)
             await memory.save()

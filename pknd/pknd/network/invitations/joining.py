@@ -153,7 +153,9 @@ class JoinAttempt:
 
     def retry_now(self, now: float) -> None:
         """Try again as soon as possible."""
-        self.next_try_at, self.ask_again_at, self.skips_backoff = now, now, True
+        self.next_try_at = now
+        self.ask_again_at = now
+        self.skips_backoff = True
 
     @property
     def backoff_seconds(self) -> float:
@@ -222,7 +224,9 @@ class Joiner:
         attempt = self.attempts.get(saved.number) or self.start_attempt(saved)
         try:
             if admin := await join_if_listed(self._env, self._people, saved, circle, None):
-                attempt.problems, attempt.circle, attempt.inviter = (), circle, admin
+                attempt.problems = ()
+                attempt.circle = circle
+                attempt.inviter = admin
         except NeedsConsent as error:
             await self._end_for_consent(attempt, error.rival)
         except NoTeamOfTwo:
@@ -285,7 +289,8 @@ class Joiner:
                 ]
                 for attempt in waiting:
                     if attempt.next_try_at <= now:
-                        attempt.is_trying, attempt.skips_backoff = True, False
+                        attempt.is_trying = True
+                        attempt.skips_backoff = False
                         tasks.create_task(self._run_try(attempt))
                 delays = [attempt.next_try_at - now for attempt in waiting if not attempt.is_trying]
                 await self._wakeup.wait(min(delays, default=MAX_BACKOFF_SECONDS))
@@ -312,7 +317,9 @@ class Joiner:
             self._wakeup.set()
 
     async def _try_to_join(self, attempt: JoinAttempt) -> None:
-        saved, content, now = attempt.saved, attempt.content, self._env.now()
+        saved = attempt.saved
+        content = attempt.content
+        now = self._env.now()
         if now > content.expires + (REMEMBERED_MS if saved.is_secret_sent else CLOCK_TOLERANCE_MS):
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
             return
@@ -338,7 +345,8 @@ class Joiner:
 
         admitting_inviter = Inviter(connection.peer, reply.name, saved.petname, reply.data)
         await self._acceptances[content.kind].accept(admitting_inviter, record_join)
-        attempt.problems, attempt.inviter = (), inviter
+        attempt.problems = ()
+        attempt.inviter = inviter
         log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
 
     async def _ask_other_hosts(self, attempt: JoinAttempt) -> bool:
@@ -346,7 +354,9 @@ class Joiner:
 
         Any of them may be an admin: one at an address of the invitation, or one found on the local network.
         """
-        content, asked_hosts, refusals = attempt.content, attempt.asked_hosts, list[str]()
+        content = attempt.content
+        asked_hosts = attempt.asked_hosts
+        refusals = list[str]()
         if (now := self._env.monotonic()) >= attempt.ask_again_at:
             asked_hosts.clear()
             attempt.ask_again_at = now + attempt.backoff_seconds
@@ -391,7 +401,8 @@ class Joiner:
             return True
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
-            attempt.problems, attempt.inviter = (), connection.peer.author
+            attempt.problems = ()
+            attempt.inviter = connection.peer.author
         return attempt.circle is not None
 
     async def _ask_inviter(self, attempt: JoinAttempt) -> tuple[Connection, m.Joined]:
@@ -407,16 +418,16 @@ class Joiner:
             if is_issuer or reply.state is not m.JoinState.UNKNOWN:
                 await self._directory.remember_inviter(connection, attempt.content.addresses)
                 return connection, reply
-        dial_introducer, fallback_dialers = (
-            self._introducers.dial_through,
-            self._introducers.dialers_via_friends(attempt.content),
-        )
+        dial_introducer = self._introducers.dial_through
+        fallback_dialers = self._introducers.dialers_via_friends(attempt.content)
         connection = await dial_inviter(self._network, dial_introducer, attempt.content, fallback_dialers)
         await self._directory.remember_inviter(connection, attempt.content.addresses)
         return connection, await self._send_join_request(attempt, connection)
 
     async def _send_join_request(self, attempt: JoinAttempt, connection: Connection) -> m.Joined:
-        content, number, view = attempt.content, attempt.saved.number, self._people.view
+        content = attempt.content
+        number = attempt.saved.number
+        view = self._people.view
         if self.attempts.get(number) is not attempt:
             raise _GivenUp
         if content.kind is Kind.CIRCLE:
@@ -468,5 +479,6 @@ class Joiner:
 
     async def _end_attempt(self, attempt: JoinAttempt, reason: str) -> None:
         await self._env.store.write(lambda db: mark_invitation_ended(db, attempt.saved.number, reason))
-        attempt.problems, attempt.end_reason = (), reason
+        attempt.problems = ()
+        attempt.end_reason = reason
         log.event("invitation.ended", number=attempt.saved.number, reason=reason)

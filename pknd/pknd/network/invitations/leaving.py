@@ -103,7 +103,8 @@ class MembershipRequests:
         ]
 
     def _circles_to_leave(self, db: sqlite3.Connection) -> list[AnyCircle]:
-        choices, me = circle_choices(db), self._env.keys.author
+        choices = circle_choices(db)
+        me = self._env.keys.author
         if not choices:
             return []
         # A leaver who uses an invitation is on the roster a moment before their choice changes.

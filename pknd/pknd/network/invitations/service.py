@@ -96,7 +96,8 @@ class InvitationService:
         given_addresses = tuple(Address(*parse_address(address)) for address in request.addresses)
         circle = None
         if request.circle is not None:
-            kind, circle = Kind.CIRCLE, find_managed_circle(self._people.view, request.circle).id
+            kind = Kind.CIRCLE
+            circle = find_managed_circle(self._people.view, request.circle).id
             check_allows_links(self._people.view, self._people.view.circles[circle])
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
@@ -117,7 +118,8 @@ class InvitationService:
         *,
         reader: bool,
     ) -> shapes.Invitation:
-        now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
+        now = self._env.now()
+        secret = self._env.random_bytes(SECRET_BYTES)
         pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
         has_mailbox = bool(team and team.mailbox_hint)
@@ -232,7 +234,8 @@ class InvitationService:
         return await self._describe_invitation(saved)
 
     async def _describe_invitation(self, saved: SavedInvitation) -> shapes.Invitation:
-        content, guest = saved.content, saved.person
+        content = saved.content
+        guest = saved.person
         state = shapes.InvitationState.OPEN
         if guest is not None:
             state = shapes.InvitationState.USED

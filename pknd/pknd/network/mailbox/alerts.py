@@ -34,7 +34,8 @@ def mailbox_alerts(
         return  # A former member is meant to lose the storage.
     label = f"the mailbox of {state.name}" if state.name else "the invitation's mailbox"
     silence_ms = now - max(state.last_receipt or 0, box.saved.since)
-    saved, team = box.saved, box.team
+    saved = box.saved
+    team = box.team
     details = Notice("", NextStep(Step.SHOW_MAILBOX, {"circle": state.name}))
     if guests := list(box.guests.values())[:MAX_LISTED]:
         names = ", ".join(f"“{guest.name}”" for guest in guests)

@@ -79,9 +79,13 @@ class Mailbox:
         boxes: Collection[Mailbox],
         place: Place | None = None,
     ) -> None:
-        self._deps, self._env, self._place = deps, deps.env, place
-        self.saved, self._boxes = saved, boxes
-        self.status, self._saved_status = MailboxStatus(), MailboxStatus()
+        self._deps = deps
+        self._env = deps.env
+        self._place = place
+        self.saved = saved
+        self._boxes = boxes
+        self.status = MailboxStatus()
+        self._saved_status = MailboxStatus()
         self.server = server_of(saved.address)
         self.login: Login | None = None
         self._listing_lock = asyncio.Lock()
@@ -116,7 +120,8 @@ class Mailbox:
 
     @property
     def guests(self) -> dict[AuthorId, LateGuest]:
-        guests, blocked = self.status.guests, self._deps.people.view.blocked
+        guests = self.status.guests
+        blocked = self._deps.people.view.blocked
         return {person: guest for person, guest in guests.items() if person not in blocked}
 
     @property
@@ -142,7 +147,8 @@ class Mailbox:
     @property
     def is_left_without_move(self) -> bool:
         """Whether this admin has named another place without a move, so that members may still be here."""
-        saved, team = self.saved, self.team
+        saved = self.saved
+        team = self.team
         return bool(
             saved.is_replaced and team and team.mailbox_update and saved.move == team.last_mailbox_move
         )
@@ -181,7 +187,8 @@ class Mailbox:
     @property
     def _is_locked_out(self) -> bool:
         """Whether logins must pause after failures, so that the server does not lock the account."""
-        saved, now = self.saved, self._env.now()
+        saved = self.saved
+        now = self._env.now()
         unproven = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
         counted = unproven if saved in unproven else [saved]
         # The places take turns, since the server may refuse one folder only.
@@ -210,13 +217,17 @@ class Mailbox:
             await asyncio.to_thread(save_login, self._deps.keys_folder, self.saved.address, login)
             if self._place:
                 await self._place.close()
-            self.login, self._place, self._storage_and_rounds = login, None, None
+            self.login = login
+            self._place = None
+            self._storage_and_rounds = None
             await self._update_saved(replace(self.saved, refusals=0))
         self.retry_now()
 
     async def unread_work(self) -> list[Contribution]:
         """List the work that former members left in this place, and that no admin has accepted yet."""
-        view, teams, number = self._deps.people.view, self.teams, self.saved.number
+        view = self._deps.people.view
+        teams = self.teams
+        number = self.saved.number
         return await self._env.store.read(
             lambda db: [
                 contribution
@@ -244,7 +255,8 @@ class Mailbox:
     async def run(self) -> None:
         """Run rounds until the mailbox has ended, or the guest is refused."""
         while True:
-            this_round, self._next_round = self._next_round, asyncio.Event()
+            this_round = self._next_round
+            self._next_round = asyncio.Event()
             self._is_retry_requested.clear()
             stamp = await self._read_change_stamp()
             try:
@@ -315,7 +327,9 @@ class Mailbox:
     async def accept_unread_work(self, circle: str, people: Collection[AuthorId]) -> None:
         await self.flush()
         async with self._lock:
-            saved, store, unread = self.saved, self._env.store, UNREAD_WORK.of(self.saved.number)
+            saved = self.saved
+            store = self._env.store
+            unread = UNREAD_WORK.of(self.saved.number)
             if not (self._is_locked_out or (saved.left_at and saved.problem)):
                 await (await self._open())[1].accept_unread_work(self._deps.people.view.teams[circle], people)
             elif await store.read(unread.get):
@@ -330,7 +344,8 @@ class Mailbox:
         await self.flush()
 
     async def state(self) -> MailboxState:
-        saved, view = self.saved, self._deps.people.view
+        saved = self.saved
+        view = self._deps.people.view
         if saved.left_at and self.team:
             return replace(state_from_log(view, self.team), moved=True)
         pending = {person for _, removals in await self._pending_removals() for person in removals.values()}
@@ -353,7 +368,8 @@ class Mailbox:
         storage, _ = self._storage_and_rounds
         sizes = [entry.size for entry in storage.entries if not entry.missing_since]
         if (team := self.team) and team.last_mailbox_move:
-            others, followed = team.people - {view.me}, members_who_followed(team, storage.entries)
+            others = team.people - {view.me}
+            followed = members_who_followed(team, storage.entries)
             state = replace(state, followed=tuple(others & followed), not_followed=tuple(others - followed))
         return replace(
             state,
@@ -413,13 +429,12 @@ class Mailbox:
             problem, self._last_round = storage.find_problem(), self._env.now()
         except DomainError as error:
             is_transient = not isinstance(error, PlaceError) or error.kind is PlaceFailure.UNREACHABLE
-            problem, keeps_running = error, is_transient or not (self.team and self.team.mailbox_hint == "")
+            problem = error
+            keeps_running = is_transient or not (self.team and self.team.mailbox_hint == "")
         except Exception as error:
             log.failure("mailbox.fault", error)
-            problem, keeps_running = (
-                DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log"),
-                True,
-            )
+            problem = DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log")
+            keeps_running = True
         if (status := replace(self.status)) != self._saved_status:
             await self._env.store.write(partial(save_status, mailbox=self.saved.number, status=status))
             self._saved_status = status
@@ -428,7 +443,8 @@ class Mailbox:
         return keeps_running
 
     async def _record_health(self, problem: DomainError | None) -> None:
-        saved, now = self.saved, self._env.now()
+        saved = self.saved
+        now = self._env.now()
         if problem is None:
             await self._update_saved(replace(saved, failing_since=0, failure="", problem="", advice=""))
             return
@@ -463,7 +479,8 @@ class Mailbox:
 
     async def _run_round(self, stamp: object) -> bool:
         (storage, rounds), began = await self._open(), self._env.now()
-        last_idle, self._last_idle_round = self._last_idle_round, (None, 0)
+        last_idle = self._last_idle_round
+        self._last_idle_round = (None, 0)
         await self._refresh_listing()
         # Only the age of files can make work then, and that needs no haste.
         if (
@@ -523,7 +540,8 @@ class Mailbox:
         storage, _ = await self._open()
         lost = await self._log_in_and_list(storage)
         if lost or self.saved.removal_vanished:
-            pending, device = await self._pending_removals(), self._env.keys.device
+            pending = await self._pending_removals()
+            device = self._env.keys.device
             has_vanished = any(
                 self.saved.removal_vanished
                 or has_lost_letter(team.log, device, removal, lost, storage.entries)
@@ -550,18 +568,21 @@ class Mailbox:
         return self.saved.circle
 
     async def _update_saved(self, saved: SavedMailbox) -> None:
-        before, self.saved = self.saved, saved
+        before = self.saved
+        self.saved = saved
         if saved != before and saved.number:
             await self._env.store.write(lambda db: save_mailbox(db, saved))
 
     async def _pending_removals(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
-        me, teams = self._env.keys.author, self.teams
+        me = self._env.keys.author
+        teams = self.teams
         return await self._env.store.read(
             lambda db: [(team, unconfirmed_removals(db, me, team)) for team in teams]
         )
 
     async def _read_change_stamp(self) -> object:
-        store, teams = self._env.store, self.teams
+        store = self._env.store
+        teams = self.teams
         return (
             store.changes.count(Topic.PEOPLE),
             store.pause.rollback,
@@ -570,7 +591,8 @@ class Mailbox:
 
     async def _open(self) -> tuple[MailboxStorage, RoundRunner]:
         if self._storage_and_rounds is None:
-            env, saved = self._env, self.saved
+            env = self._env
+            saved = self.saved
             if self._place is None:
                 login = await asyncio.to_thread(read_login, self._deps.keys_folder, saved.address)
                 self._place = open_place(saved.address, login, env, self._deps.config)

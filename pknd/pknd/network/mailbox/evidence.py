@@ -26,7 +26,9 @@ from pknd.storage.store.social.peers import record_sign_of_life
 
 def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: MailboxSnapshot) -> None:
     """Record when members were last heard from, and which removals they have confirmed or refused."""
-    team, files, versions = shelf.local_state.team, other_members_files(shelf), agents_by_device(shelf)
+    team = shelf.local_state.team
+    files = other_members_files(shelf)
+    versions = agents_by_device(shelf)
     for (author, device), time in last_heard_times(files).items():
         record_sign_of_life(db, device, author, time, versions.get(device))
     for (author, _), time in log_comparison_times(shelf).items():

@@ -33,7 +33,8 @@ def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None
 
 async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSnapshot, sealed: Cid) -> bool:
     """Write the needed parts of a record's payload. Return False if the store cannot read it."""
-    circle, stored = shelf.local_state.team.id, await env.store.read(partial(get_inner_record, sealed=sealed))
+    circle = shelf.local_state.team.id
+    stored = await env.store.read(partial(get_inner_record, sealed=sealed))
     if stored is None or (payload := payload_of(stored.record)) is None:
         return False
 
@@ -64,17 +65,17 @@ async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSn
 
 async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredRecord) -> bool:
     """Fetch an item's payload, if all its parts are listed. Return whether it is now complete."""
-    circle, payload, listed = (
-        stored.record.audience or "",
-        payload_of(stored.record),
-        storage.catalogue.entries,
-    )
+    circle = stored.record.audience or ""
+    payload = payload_of(stored.record)
+    listed = storage.catalogue.entries
     names = part_names(circle, payload) if payload else ()
     if not (
         payload and names and all(name in listed and listed[name].may_fetch(env.now()) for name in names)
     ):
         return False
-    awaited, walk, complete = AwaitedContents(env), PayloadWalk(payload), list[int]()
+    awaited = AwaitedContents(env)
+    walk = PayloadWalk(payload)
+    complete = list[int]()
     entries = [listed[name] for name in names]
     await awaited.expect([stored.record.id])
     for number, entry in enumerate(entries):

@@ -60,7 +60,10 @@ class LetterReader:
         storage: MailboxStorage,
         find_team: Callable[[Sequence[OpenedLetter]], Awaitable[str | None]],
     ) -> None:
-        self._deps, self._env, self._storage, self._find_team = deps, deps.env, storage, find_team
+        self._deps = deps
+        self._env = deps.env
+        self._storage = storage
+        self._find_team = find_team
         self._opened_letters: dict[str, OpenedLetter] = {}
         self._verified_changes: dict[Cid, tuple[Change, bytes]] = {}
 
@@ -84,7 +87,9 @@ class LetterReader:
                     self._storage.catalogue.put(replace(opened.entry, basis=letter_state_hash(teams)))
 
     async def _open_pending_letters(self, teams: Sequence[Team]) -> list[OpenedLetter]:
-        storage, secrets, keys = self._storage, cover_secrets(teams), self._env.keys
+        storage = self._storage
+        secrets = cover_secrets(teams)
+        keys = self._env.keys
         pending = await storage.find_unopened(LETTER_KINDS, secrets) + letters_to_reread(
             storage.entries, teams, self._env.now()
         )
@@ -117,7 +122,8 @@ class LetterReader:
 
     async def _process_letters(self, circle: str, team: str, letters: Sequence[OpenedLetter]) -> int:
         """Verify and store one circle's letters. Return the time until which the round must wait, or 0."""
-        store, people = self._env.store, self._deps.people
+        store = self._env.store
+        people = self._deps.people
         stored_team, outer_team = await store.read(lambda db: (team_of(db, circle), known_circle(db, team)))
         if circle != team and not (stored_team and stored_team.followed_team_id == team):
             # Only a member brings a new section.
@@ -148,7 +154,8 @@ class LetterReader:
 
     def _verify_changes(self, opened: OpenedLetter, stored_team: Team | None) -> bytes:
         """Verify the changes that no letter has brought yet, and return their root. Raises ValueError."""
-        log, verified = stored_team.log if stored_team else ChangeLog(""), self._verified_changes
+        log = stored_team.log if stored_team else ChangeLog("")
+        verified = self._verified_changes
         blocks = {cid: block for block in opened.letter.changes if (cid := dag_cbor_cid(block)) not in log}
         verified.update(
             {
@@ -163,7 +170,8 @@ class LetterReader:
     def _store_changes(
         self, db: sqlite3.Connection, team: str, root: bytes, letters: Sequence[OpenedLetter]
     ) -> tuple[int, bool]:
-        circle, is_new = letters[0].letter.circle, False
+        circle = letters[0].letter.circle
+        is_new = False
 
         def stored_log() -> ChangeLog:
             return (

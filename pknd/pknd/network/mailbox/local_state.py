@@ -39,8 +39,10 @@ def read_membership(
     db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team
 ) -> MailboxLocalState:
     """Read only the local state that is needed to tell sound files from void ones, and to store packs."""
-    env, team = deps.env, team_of(db, cached_team.id) or cached_team
-    me, now = env.keys.author, env.now()
+    env = deps.env
+    team = team_of(db, cached_team.id) or cached_team
+    me = env.keys.author
+    now = env.now()
     record_stamp = db.execute(
         "SELECT count(*), max(rowid) FROM record WHERE kind IN ('device', 'retraction', 'drop', 'departure')"
     ).fetchone()
@@ -66,7 +68,8 @@ def read_local_state(
     `unreadable` are the records whose payload counts as missing, although the store lists it.
     """
     local_state = read_membership(db, deps, cached_team)
-    team, everybody = local_state.team, sorted(local_state.team.people | local_state.team.former)
+    team = local_state.team
+    everybody = sorted(local_state.team.people | local_state.team.former)
     has_left = circle_choices(db).get(team.id) is False
     return replace(
         local_state,

@@ -45,10 +45,8 @@ def find_team(
 ) -> str | None:
     """Find the team of the mailbox's invitation or typed name. Raise DomainError if the name is ambiguous."""
     if saved.invitation:
-        link, circles = (
-            read_invitation(saved.invitation),
-            [*known_circles, *(opened.letter.circle for opened in letters)],
-        )
+        link = read_invitation(saved.invitation)
+        circles = [*known_circles, *(opened.letter.circle for opened in letters)]
         return next((circle for circle in circles if pin_of(link.secret, circle) == link.pin), None)
     matching = [
         opened
@@ -94,7 +92,8 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
 
 async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mailbox: SavedMailbox) -> bool:
     """Enter an invitation's team, or post a join request. Return whether the guest must go on waiting."""
-    env, view = deps.env, deps.people.view
+    env = deps.env
+    view = deps.people.view
     invitations = await env.store.read(partial(saved_invitations, own=False))
     saved = next((invitation for invitation in invitations if invitation.text == mailbox.invitation), None)
     if saved is None or saved.joined_at or saved.end_reason:
@@ -116,7 +115,8 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
             return False
     if not knocks and not env.store.pause.is_blocked(f"invitation {saved.number}"):
         await env.store.write(lambda db: mark_secret_sent(db, saved.number))
-        name, record = view.names.get(view.me, ""), storage.signer.device_record
+        name = view.names.get(view.me, "")
+        record = storage.signer.device_record
         cover = Cover(key, view.me, env.keys.device, env.now())
         await storage.post_message(
             FileKind.KNOCK, cover, make_knock(link.secret, name, view.me, cover.device, record)
@@ -144,10 +144,14 @@ async def answer_requests(
     decisions: Mapping[AuthorId, bool] = {},
 ) -> None:
     """Admit the guests who knock, and let members leave. Guests come first, since leaving ends the links."""
-    env, local_state, is_changed, records = deps.env, shelf.local_state, False, list[Record]()
+    env = deps.env
+    local_state = shelf.local_state
+    is_changed = False
+    records = list[Record]()
 
     def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> MembershipDecision:
-        guest, team = cover.author, team_of(db, local_state.team.id) or local_state.team
+        guest = cover.author
+        team = team_of(db, local_state.team.id) or local_state.team
         may_wait = is_recently_expired(team, cover.secret, env.now())
         if may_wait and guest in team.people:
             decision: MembershipDecision = JoinState.ADMITTED, None
@@ -167,7 +171,8 @@ async def answer_requests(
             if cover.author in deps.people.view.blocked:
                 continue
             state, written = await env.store.write(partial(admit, cover=cover, request=request))
-            is_changed, records = is_changed or written is not None, records + (written or [])
+            is_changed = is_changed or written is not None
+            records = records + (written or [])
             if state in FINAL_STATES:
                 own_cover = Cover(cover.secret, local_state.me, local_state.device, local_state.now)
                 await storage.post_message(
@@ -177,7 +182,8 @@ async def answer_requests(
             _, written = await env.store.write(
                 partial(answer_leave_request, env=env, audience=local_state.team.id, person=person)
             )
-            is_changed, records = is_changed or written is not None, records + (written or [])
+            is_changed = is_changed or written is not None
+            records = records + (written or [])
     finally:
         if is_changed:
             await deps.people.on_circles_changed(records)

@@ -72,7 +72,9 @@ class Packs:
         storage: MailboxStorage,
         teams: Iterable[Team],
     ) -> None:
-        self._deps, self._store, self._storage = deps, deps.env.store, storage
+        self._deps = deps
+        self._store = deps.env.store
+        self._storage = storage
         local_states = [read_membership(db, deps, team) for team in teams]
         self._states_by_cover_secret = {
             secret: local_state
@@ -125,7 +127,8 @@ class Packs:
 
     async def write(self, local_state: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
         """Write a planned pack, unless a pack that it replaces is needed and cannot be fetched now."""
-        storage, planned_ids = self._storage, set(plan.records)
+        storage = self._storage
+        planned_ids = set(plan.records)
         replaced = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
         with_payload = {cid for old_entry in replaced for cid in old_entry.contents.with_payload}
@@ -155,10 +158,8 @@ class Packs:
         # A removal may have come during a long round.
         if team is None or (tag := team.writing_tag) != local_state.team.writing_tag or tag is None:
             return
-        cover, body = (
-            local_state.make_cover(plan.replaces),
-            write_pack(Pack(list(records.values()), plan.erasures)),
-        )
+        cover = local_state.make_cover(plan.replaces)
+        body = write_pack(Pack(list(records.values()), plan.erasures))
         seal = partial(seal_file, FileKind.PACK, cover, body, secrets=(secrets[plan.epoch], secrets[tag]))
         entry = await storage.write(FileKind.PACK, cover, seal)
         storage.catalogue.put(replace(entry, contents=_build_contents(plan.epoch, records, plan.erasures)))
@@ -168,7 +169,8 @@ class Packs:
     ) -> tuple[CatalogueEntry, _OpenedPack | None]:
         if (secret := envelope.lock.find_cover_secret(self._states_by_cover_secret)) is None:
             return replace(entry, cover=None), None
-        local_state, cover = self._states_by_cover_secret[secret], envelope.open_cover(secret)
+        local_state = self._states_by_cover_secret[secret]
+        cover = envelope.open_cover(secret)
         entry = replace(entry, cover=cover)
         if (
             secrets := envelope.lock.find_body_secrets(self._epoch_secrets[local_state.team.id].values())
@@ -286,7 +288,9 @@ def _classify_records(
         pack.key.tag,
         pack.local_state.now,
     )
-    records, incomplete, absent = {}, set(), []
+    records = {}
+    incomplete = set()
+    absent = []
     for cid, payload, complete in rows:
         block, content = pack.records[cid]
         records[cid] = block, content if raw_cid(content) == payload else b""

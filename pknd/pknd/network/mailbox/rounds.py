@@ -61,7 +61,9 @@ class RoundRunner:
 
     def __init__(self, deps: MailboxDependencies, storage: MailboxStorage, status: MailboxStatus) -> None:
         self._status = status
-        self._deps, self._env, self._storage = deps, deps.env, storage
+        self._deps = deps
+        self._env = deps.env
+        self._storage = storage
         self._unreadable_payloads: set[Cid] = set()
         self.turn = TurnTimer()
         self.next_work_at: int | None = None
@@ -75,7 +77,8 @@ class RoundRunner:
         self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_former_place: bool
     ) -> None:
         """Run one round. All reading comes before any writing, so that a full storage still delivers."""
-        storage, has_turn = self._storage, self.turn.is_due(began)
+        storage = self._storage
+        has_turn = self.turn.is_due(began)
         self._upload_limit.expire(began)
         await storage.read_messages(cover_secrets(teams))
         await (await self._load_packs(teams)).read_new()
@@ -112,7 +115,8 @@ class RoundRunner:
             await self._post_all(local_states, packs, saved, began=began, has_turn=has_turn)
 
     async def accept_unread_work(self, team: Team, people: Collection[AuthorId]) -> None:
-        packs, shelf = await self._load_packs([team]), self._make_shelf(await self._read_local_state(team))
+        packs = await self._load_packs([team])
+        shelf = self._make_shelf(await self._read_local_state(team))
         for file in unread_packs(shelf):
             their_records = {
                 cid
@@ -133,7 +137,8 @@ class RoundRunner:
 
     def _record_leftovers(self, shelves: Sequence[MailboxSnapshot]) -> None:
         """Record the waiting guests, and the packs that former members and removed devices left."""
-        status, me = self._status, self._env.keys.author
+        status = self._status
+        me = self._env.keys.author
         managed = [shelf for shelf in shelves if me in shelf.local_state.team.admins]
         status.guests = late_guests(shelves[0])
         status.locked_by = {pack.cover.author for shelf in managed for pack in locked_packs(shelf)}
@@ -170,7 +175,9 @@ class RoundRunner:
         self, local_states: Sequence[MailboxLocalState], packs: Packs, mailbox_number: int
     ) -> None:
         """Tell the store which work of former members waits here for the user's decision."""
-        rows, cached, self._unread_by_pack = list[list[object]](), self._unread_by_pack, {}
+        rows = list[list[object]]()
+        cached = self._unread_by_pack
+        self._unread_by_pack = {}
         stored_rows = await self._env.store.read(UNREAD_WORK.of(mailbox_number).get) or []
         for local_state in local_states:
             waiting: dict[Cid, UnreadRecord] = {}
@@ -218,10 +225,8 @@ class RoundRunner:
             postings = [
                 await self._write_team(local_state, packs, has_turn=has_turn) for local_state in local_states
             ]
-            waits, member_count = (
-                any(posting.has_deferred_work for posting in postings),
-                len(local_states[0].team.people),
-            )
+            waits = any(posting.has_deferred_work for posting in postings)
+            member_count = len(local_states[0].team.people)
             if await self._transfer_large_files(local_states, postings):
                 self.next_work_at = self.turn.schedule(
                     began, has_deferred_work=waits, members=member_count, random=self._env.random()
@@ -305,7 +310,8 @@ class RoundRunner:
         self, local_states: Sequence[MailboxLocalState], postings: Sequence[PostingPlan]
     ) -> bool:
         """Fetch and post large payloads. Return whether the time was enough for all."""
-        env, deadline = self._env, self._env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
+        env = self._env
+        deadline = self._env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
         for local_state in local_states:
             for cid in await asyncio.to_thread(parts_to_fetch, self._make_shelf(local_state)):
                 if env.monotonic() < deadline and (
@@ -313,7 +319,8 @@ class RoundRunner:
                 ):
                     await self._deps.fetcher.prefetch(stored)
                     self._deps.mirror.retry_now()
-        is_done, deadline = env.monotonic() < deadline, env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
+        is_done = env.monotonic() < deadline
+        deadline = env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
         for local_state, posting in zip(local_states, postings, strict=True):
             for cid in posting.parts:
                 if env.monotonic() < deadline:

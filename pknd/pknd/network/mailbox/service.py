@@ -44,7 +44,9 @@ class MailboxService:
     """Service that runs this machine's mailboxes. Its facade `Mailboxes` documents the commands."""
 
     def __init__(self, deps: MailboxDependencies) -> None:
-        self._deps, self._env, self._people = deps, deps.env, deps.people
+        self._deps = deps
+        self._env = deps.env
+        self._people = deps.people
         self.boxes: dict[Mailbox, asyncio.Task[None] | None] = {}
         self._tasks = Tasks()
         self._change_lock = asyncio.Lock()
@@ -154,7 +156,8 @@ class MailboxService:
     async def use_place(
         self, ref: str, address: str, login: Login | None, hint: str | None, *, yes: bool
     ) -> MailboxState:
-        circle, me = self._find_known_circle(ref), self._env.keys.author
+        circle = self._find_known_circle(ref)
+        me = self._env.keys.author
         _check_not_section(circle)
         if hint is not None:
             hint = _checked_hint(hint)
@@ -165,10 +168,8 @@ class MailboxService:
         async with self._try_place(
             saved, login, may_create=circle is not None and me in circle.admins
         ) as box:
-            circle, current_hint = (
-                self._people.view.circles.get(box.saved.circle or ""),
-                box.team and box.team.mailbox_hint,
-            )
+            circle = self._people.view.circles.get(box.saved.circle or "")
+            current_hint = box.team and box.team.mailbox_hint
             _check_not_section(circle)
             if circle is None and not box.waits_until:
                 raise DomainError(
@@ -205,7 +206,8 @@ class MailboxService:
 
     def _is_admins_new_place(self, box: Mailbox) -> bool:
         """Tell whether an admin is leaving the team's place, and not just following a colleague."""
-        team, keys = box.teams[0], self._env.keys
+        team = box.teams[0]
+        keys = self._env.keys
         if keys.author not in team.admins or box.waits_until:
             return False
         if (
@@ -216,7 +218,8 @@ class MailboxService:
 
     def _check_not_other_teams(self, box: Mailbox, circle: AnyCircle) -> None:
         """Raise a request to confirm if the place has letters of other teams only."""
-        address, log = box.saved.address, box.team.log if box.team else ()
+        address = box.saved.address
+        log = box.team.log if box.team else ()
         covers = [entry.cover for entry in box.entries if entry.kind is FileKind.LETTER and entry.lock]
         is_known = any(
             (other.saved.circle, other.saved.address) == (circle.id, address) for other in self.current_boxes
@@ -228,7 +231,8 @@ class MailboxService:
 
     def _is_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
         """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
-        team, address = box.teams[0], box.saved.address
+        team = box.teams[0]
+        address = box.saved.address
         old = next((other for other in self.current_boxes if other.saved.circle == team.id), None)
         is_in_use = old is not None and not old.is_former_place
         if old and is_in_use and old.saved.address == address:

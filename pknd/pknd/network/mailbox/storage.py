@@ -63,7 +63,8 @@ class MailboxStorage:
     async def refresh_listing(self) -> list[CatalogueEntry]:
         """List the place, and return the entries of the files that are lost."""
         sizes = await self.place.list()
-        entries, matches = self.catalogue.entries, filter(None, map(_PLACEHOLDER_NAME.fullmatch, sizes))
+        entries = self.catalogue.entries
+        matches = filter(None, map(_PLACEHOLDER_NAME.fullmatch, sizes))
         self._placeholders = {match[1]: match[0] for match in matches if match[1] not in sizes}
         sizes |= {name: entries[name].size if name in entries else 0 for name in self._placeholders}
         self._failed_before = {name for name, entry in entries.items() if entry.failed}.union(
@@ -248,7 +249,8 @@ class MailboxStorage:
                 await self.place.delete(self._placeholders.get(name, name))
             except PlaceError as error:
                 # Apache refuses a deletion as it does a password, and that must not stop the rest.
-                is_login, failure_count = error.kind is PlaceFailure.LOGIN, failure_count + 1
+                is_login = error.kind is PlaceFailure.LOGIN
+                failure_count = failure_count + 1
                 self.failures[name] = PlaceError(PlaceFailure.DENIED, error.message) if is_login else error
                 if is_login or failure_count >= _MAX_FAILURES:
                     return

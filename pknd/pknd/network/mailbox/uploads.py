@@ -31,7 +31,9 @@ class UploadLimit:
     def expire(self, now: int) -> None:
         """Forget the learned limit from time to time, since the server's limit may have been raised."""
         if not is_within(self._reset_at, _LIMIT_LIFETIME_MS, now):
-            self.pack_bytes, self.refused_ids, self._reset_at = None, set(), now
+            self.pack_bytes = None
+            self.refused_ids = set()
+            self._reset_at = now
 
     def lower_limit(self, local_state: MailboxLocalState, plan: PackPlan) -> bool:
         """Lower the limit after a pack was refused. Return whether the next plan will be smaller."""

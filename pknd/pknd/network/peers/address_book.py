@@ -12,7 +12,8 @@ Address = tuple[str, int]
 
 MAX_LEARNED_ADDRESSES = 8
 """Most unpinned addresses that are kept: this many that have worked, and this many that have not."""
-PUBLIC, INVITATION = "public", "invitation"
+PUBLIC = "public"
+INVITATION = "invitation"
 _PINNED_ORIGIN_RANKS = {PUBLIC: 1, INVITATION: 2, "manual": 3}
 """The ranks of the origins whose addresses are never evicted. An address keeps its highest origin."""
 
@@ -57,7 +58,8 @@ class AddressBook:
 
     def add(self, entries: Iterable[AddressEntry]) -> bool:
         """Add addresses, the best first. Return whether there is a new one to dial."""
-        before, known = self.addresses_to_dial(), {entry.address: entry for entry in self.entries}
+        before = self.addresses_to_dial()
+        known = {entry.address: entry for entry in self.entries}
         added = {entry.address: entry for entry in entries}
         for address, new in added.items():
             old = known.pop(address, new)

@@ -24,7 +24,9 @@ class ClockMonitor:
     """
 
     def __init__(self, env: Environment, people: CurrentView, network: Network) -> None:
-        self._env, self._people, self._network = env, people, network
+        self._env = env
+        self._people = people
+        self._network = network
         self._reported_origins: dict[DeviceId, int] = {}
         self._agreed_origins: dict[DeviceId, int] = {}
         """This clock's own origin at the moment when each device last named about the same hour."""
@@ -66,14 +68,16 @@ class ClockMonitor:
 
     def has_jumped(self) -> bool:
         """Tell whether this clock was set, or the machine slept long, since the last call."""
-        before, self._last_origin = self._last_origin, self._own_origin()
+        before = self._last_origin
+        self._last_origin = self._own_origin()
         return abs(before - self._last_origin) > MAX_AHEAD_MS
 
     def agreeing_devices(self) -> dict[DeviceId, AuthorId]:
         """Find the known people's devices that show this clock to be about right, unless most disagree."""
         if abs(self.offset_ms() or 0) > HOUR_MS:
             return {}
-        known, now = self._people.view.neighbours, self._env.now()
+        known = self._people.view.neighbours
+        now = self._env.now()
         agreeing = {
             device: self._author_of(device)
             for device, offset in self._offsets().items()
@@ -99,7 +103,8 @@ class ClockMonitor:
 
     def alerts(self) -> list[Alert]:
         """List alerts about clocks that disagree. If only two clocks disagree, either may be wrong."""
-        own_offset, offsets = self.offset_ms(), self._offsets()
+        own_offset = self.offset_ms()
+        offsets = self._offsets()
         differing = {device: offset for device, offset in offsets.items() if abs(offset) > MAX_AHEAD_MS}
         if own_offset is not None and len(differing) > 1:
             names = sorted(
@@ -151,7 +156,8 @@ class ClockMonitor:
 
         Strangers' devices count only if no known person's device is among them.
         """
-        own_origin, origins = self._own_origin(), self._agreed_origins | self._reported_origins
+        own_origin = self._own_origin()
+        origins = self._agreed_origins | self._reported_origins
         connected = [device for device in origins if device in self._network.connections]
         known = [device for device in connected if self._author_of(device) in self._people.view.neighbours]
         return {device: own_origin - origins[device] for device in known or connected}
@@ -160,7 +166,8 @@ class ClockMonitor:
         return self._network.connections[device].peer.author
 
     def _device_label(self, device: DeviceId) -> str:
-        view, author = self._people.view, self._author_of(device)
+        view = self._people.view
+        author = self._author_of(device)
         return (
             f"your computer {device.hex()[:8]}" if author == view.me else f"{view.name(author)[0]}'s computer"
         )
@@ -175,7 +182,8 @@ class ClockMonitor:
 def _majority_offset(offsets: Collection[int], threshold: int) -> int | None:
     """Return the offset that more than half reach in one direction, if it is beyond `threshold`."""
     ordered = sorted(offsets) or [0]
-    low, high = ordered[(len(ordered) - 1) // 2], ordered[len(ordered) // 2]
+    low = ordered[(len(ordered) - 1) // 2]
+    high = ordered[len(ordered) // 2]
     return low if low > threshold else high if high < -threshold else None
 
 

@@ -78,7 +78,9 @@ class Target:
     """Whether it announced itself again after a failed dial, so has not just left without a goodbye."""
 
     def forget_announcement(self) -> None:
-        self.announced_at, self.is_unanswered, self.is_blocked = None, False, False
+        self.announced_at = None
+        self.is_unanswered = False
+        self.is_blocked = False
 
     @property
     def has_failed(self) -> bool:
@@ -134,7 +136,8 @@ class DialPlan:
         return is_news
 
     def _reset_backoff(self, target: Target, now: float) -> None:
-        target.failures, target.should_retry_now = 0, True
+        target.failures = 0
+        target.should_retry_now = True
         target.due_at = min(target.due_at, now + JITTER_SECONDS * self._random())
 
     def identify_instance(self, name: str, device: DeviceId, now: float) -> None:
@@ -221,7 +224,8 @@ class DialPlan:
             if not any(address in busy_addresses for busy_addresses in busy_sets)
         )
         if not addresses:
-            target.due_at, target.is_passed_over = now + 1.0, False
+            target.due_at = now + 1.0
+            target.is_passed_over = False
         return addresses
 
     def on_address_failed(self, key: Key, address: Address, failure: DialFailure, wall_ms: int) -> None:
@@ -238,11 +242,14 @@ class DialPlan:
         target = self.targets.get(dial.key)
         if target is None:
             return
-        target.outcome, target.is_passed_over = outcome, False
+        target.outcome = outcome
+        target.is_passed_over = False
         target.is_unanswered = outcome is DialOutcome.FAILED and target.announced_at is not None
         match outcome:
             case DialOutcome.CONNECTED:
-                target.failures, target.outcome, target.due_at = 0, None, now
+                target.failures = 0
+                target.outcome = None
+                target.due_at = now
                 target.connected_at = now
                 if isinstance(dial.key, str) and device is not None:
                     self.identify_instance(dial.key, device, now)
@@ -262,7 +269,8 @@ class DialPlan:
         target = self.targets.get(device)
         if target is None:
             return
-        connected_at, target.connected_at = target.connected_at, None
+        connected_at = target.connected_at
+        target.connected_at = None
         target.forget_announcement()
         target.is_passed_over = False
         target.outcome = DialOutcome.REFUSED if refused else None

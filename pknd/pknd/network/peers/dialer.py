@@ -357,7 +357,8 @@ class Dialer:
         """Find the device of an announcement. A search hashes every known device, so its result is kept."""
         owner, searched_state = self._instance_owners.get((instance, blinded), (None, None))
         if owner is None:
-            known_devices, name = self._known_devices(), _instance_label(instance)
+            known_devices = self._known_devices()
+            name = _instance_label(instance)
             # A new device comes last, also when it pushes out another.
             if searched_state != (state := (len(known_devices), known_devices[-1:])):
                 owner = next(

@@ -88,7 +88,8 @@ class NeighbourCandidates:
 
         A device is assumed to store the records of its author and of the members of shared circles.
         """
-        author, view = self._devices.author_of(device), self._people.view
+        author = self._devices.author_of(device)
+        view = self._people.view
         if author is None:
             return NeighbourCandidate(device)
         stored_authors = (

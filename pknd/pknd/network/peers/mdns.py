@@ -56,8 +56,11 @@ _WILDCARD_HOSTS = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LINK_LOCAL_PREFIX = "169.254."
 _SELF_ASSIGNED_PREFIXES = (_LINK_LOCAL_PREFIX, "192.0.0.")
 """Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
-_MULTICAST_GROUP, _EMPTY_QUERY = ("224.0.0.251", 5353), bytes(12)
-_TYPE_PTR, _CLASS_IN, _PTR_TTL_SECONDS = 12, 1, 4500
+_MULTICAST_GROUP = ("224.0.0.251", 5353)
+_EMPTY_QUERY = bytes(12)
+_TYPE_PTR = 12
+_CLASS_IN = 1
+_PTR_TTL_SECONDS = 4500
 _MAX_UNANSWERED_QUERIES = 2
 """An instance counts as having left once it ignores this many queries (RFC 6762, 10.5)."""
 _MAX_OWN_NAMES = 16

@@ -39,7 +39,9 @@ class NetworkState:
         sleep_seconds = (wall - self._wall_time) - (monotonic - self._monotonic_time)
         late_seconds = monotonic - self._monotonic_time - expected_seconds
         have_addresses_changed = current_addresses != self._addresses
-        self._addresses, self._wall_time, self._monotonic_time = current_addresses, wall, monotonic
+        self._addresses = current_addresses
+        self._wall_time = wall
+        self._monotonic_time = monotonic
         if have_addresses_changed:
             return REASON_ADDRESSES
         return (

@@ -53,7 +53,10 @@ class DateRepairer:
     """Loop that writes the user's future-dated records again with the right date, and alerts about them."""
 
     def __init__(self, env: Environment, people: People, clocks: ClockMonitor, sync: Sync) -> None:
-        self._env, self._people, self._clocks, self._sync = env, people, clocks, sync
+        self._env = env
+        self._people = people
+        self._clocks = clocks
+        self._sync = sync
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
 
     async def run(self) -> None:
@@ -81,8 +84,10 @@ class DateRepairer:
 
         The dates are judged by the peers' clocks.
         """
-        env, view = self._env, self._people.view
-        clock_offset_ms, witnesses = self._clocks.offset_ms() or 0, self._clocks.agreeing_devices()
+        env = self._env
+        view = self._people.view
+        clock_offset_ms = self._clocks.offset_ms() or 0
+        witnesses = self._clocks.agreeing_devices()
         now = env.now() - clock_offset_ms
 
         def work(db: sqlite3.Connection) -> list[Alert]:
@@ -111,10 +116,8 @@ class DateRepairer:
 
     def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
         """Alert about people whose older release refuses a record that only the author key can sign again."""
-        view, removal_query = (
-            self._people.view,
-            "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?",
-        )
+        view = self._people.view
+        removal_query = "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?"
         if has_joined_after(db, self._env.keys.device, latest_allowed):
             subject = "this computer, which was set up"
         elif db.execute(removal_query, (view.me, latest_allowed)).fetchone():
@@ -132,7 +135,8 @@ class DateRepairer:
 
         A clock that is behind makes all records look future-dated, so it needs a witness.
         """
-        env, witnesses = self._env, self._clocks.agreeing_devices()
+        env = self._env
+        witnesses = self._clocks.agreeing_devices()
         if not witnesses or env.store.pause.is_active:
             return False
         return await env.store.read(lambda db: _is_clock_confirmed(db, witnesses, env.now()))

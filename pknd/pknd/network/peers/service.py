@@ -109,13 +109,12 @@ class PeerDirectory:
 
     async def network_status(self) -> Peers:
         """List the peers for a health check. Unlike `list_peers`, this does not speed up the search."""
-        known_peers, unreached, alerts = (
-            await self._read_peers(),
-            self._unreached_peers(),
-            tuple(self._own_alerts()),
-        )
+        known_peers = await self._read_peers()
+        unreached = self._unreached_peers()
+        alerts = tuple(self._own_alerts())
         is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in known_peers)
-        hint, hidden = "" if is_explained else self._no_peers_hint(), self._config.config.hidden
+        hint = "" if is_explained else self._no_peers_hint()
+        hidden = self._config.config.hidden
         announcement = self._discovery.announcement_state
         return Peers(
             known_peers,
@@ -134,7 +133,8 @@ class PeerDirectory:
         An unreached neighbour is a fault only if it is a friend or colleague that seems blocked, as by a
         firewall.
         """
-        alerts, unreached = self._own_alerts(), self._unreached_peers()
+        alerts = self._own_alerts()
+        unreached = self._unreached_peers()
         if alerts or not unreached:
             return alerts
         stale_before = self._env.monotonic() - USER_WAIT_SECONDS
@@ -163,16 +163,15 @@ class PeerDirectory:
         return self._discovery.alerts()
 
     def _unreached_peers(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
-        view, unreached = self._people.view, []
+        view = self._people.view
+        unreached = []
         for key, target in self._dialer.unreached_targets().items():
             author = self._candidates.author_of(key)
             is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
             if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
                 seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
-                device, name = (
-                    key.hex() if isinstance(key, bytes) else None,
-                    view.name(author)[0] if author else None,
-                )
+                device = key.hex() if isinstance(key, bytes) else None
+                name = view.name(author)[0] if author else None
                 unreached.append(
                     UnreachedPeer(device, name, seen_at, _to_peer_addresses(target.address_book))
                 )
@@ -181,7 +180,8 @@ class PeerDirectory:
     async def find_peer(self, ref: str) -> Peer:
         """Find a device by the beginning of its key, by its name, or by its person."""
         self._discovery_timer.renew()
-        all_peers, text = await self._read_peers(), ref.casefold()
+        all_peers = await self._read_peers()
+        text = ref.casefold()
         matching = [
             peer for peer in all_peers if len(text) >= _MIN_PREFIX_CHARS and peer.device.startswith(text)
         ]
@@ -259,7 +259,8 @@ class PeerDirectory:
 
         The addresses are left out if dialling them would reveal what the setting reach hides.
         """
-        device, is_dialled = connection.peer.device, connection.route.kind is RouteKind.DIALLED
+        device = connection.peer.device
+        is_dialled = connection.route.kind is RouteKind.DIALLED
         if is_dialled and connection.outbound:
             self._dialer.found_by.setdefault(device, "manual")
         if is_dialled or self._config.config.reach == "direct":
@@ -331,7 +332,8 @@ class PeerDirectory:
             self._dialer.discovery_method(connection.peer.device)
             or (Found.INTRODUCED if is_introduced else Found.INBOUND).value
         )
-        peer, now = connection.peer, self._env.now()
+        peer = connection.peer
+        now = self._env.now()
         if listener is not None:
             # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
             if is_wanted or found_by != Found.INBOUND or not connection.outbound:
@@ -388,7 +390,8 @@ class PeerDirectory:
         return DeviceId(device), None
 
     async def _read_peers(self) -> tuple[Peer, ...]:
-        view, progress = self._people.view, self._sync.progress_by_device()
+        view = self._people.view
+        progress = self._sync.progress_by_device()
         return await self._env.store.read(lambda db: self._describe_peers(db, view, progress))
 
     def _describe_peers(
@@ -400,7 +403,8 @@ class PeerDirectory:
         names = device_names(db)
         described = []
         for device in {**rows, **connections}:
-            connection, row = connections.get(device), rows.get(device)
+            connection = connections.get(device)
+            row = rows.get(device)
             author = (
                 connection.peer.author if connection is not None else row.author if row is not None else None
             )
@@ -470,7 +474,8 @@ class PeerDirectory:
         )
 
     def _no_peers_hint(self) -> str:
-        addresses, announcement = self.listen_addresses(), self._discovery.announcement_state
+        addresses = self.listen_addresses()
+        announcement = self._discovery.announcement_state
         port = addresses[0].rpartition(":")[2] if addresses else str(DEFAULT_PORT)
         if self._config.config.hidden:
             return "this computer hides from strangers, so meet people by an invitation"
@@ -515,7 +520,8 @@ def parse_address(text: str, default_port: int = DEFAULT_PORT) -> tuple[str, int
     Raises:
         DomainError: it is neither.
     """
-    host, port = text.strip(), str(default_port)
+    host = text.strip()
+    port = str(default_port)
     if host.startswith("["):
         host, _, rest = host[1:].partition("]")
         port = rest.removeprefix(":") or port

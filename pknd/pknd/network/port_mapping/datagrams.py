@@ -21,14 +21,17 @@ _UNSUPPORTED_VERSION = 1
 """The result "unsupported version", in both protocols."""
 _IPV4_MAPPED_PREFIX = bytes(10) + b"\xff\xff"
 
-_PCP_VERSION, _PCP_OP_MAP = 2, 1
+_PCP_VERSION = 2
+_PCP_OP_MAP = 1
 # version, opcode, lifetime, client; nonce, protocol, inner port, outer port, outer address
 _PCP_REQUEST = struct.Struct("!BB2xI16s12sB3xHH16s")
 # result, lifetime; outer port, outer address
 _PCP_REPLY = struct.Struct("!3xBI16x18xH12x4s")
 _PCP_NONCE_SLICE = slice(24, 24 + NONCE_BYTES)
 
-_PMP_VERSION, _PMP_OP_ADDRESS, _PMP_OP_MAP_TCP = 0, 0, 2
+_PMP_VERSION = 0
+_PMP_OP_ADDRESS = 0
+_PMP_OP_MAP_TCP = 2
 # version, opcode, inner port, outer port, lifetime
 _PMP_REQUEST = struct.Struct("!BB2xHHI")
 # outer address

@@ -157,7 +157,8 @@ class PortMapper:
         route = available_route if self._was_needed else None
         if route != self._route:
             await self._close()
-            self._route, self.problem = route, None
+            self._route = route
+            self.problem = None
         if route is None:
             self.problem = None if available_route is None else PROBLEM_NOT_ASKED
             return
@@ -176,12 +177,14 @@ class PortMapper:
             if not lease.port or not lease.seconds:
                 problem = PROBLEM_REFUSED
                 continue
-            self._mapping, self.problem = (client, lease), None
+            self._mapping = (client, lease)
+            self.problem = None
             if not ip_address(lease.host).is_global:
                 await self._close()
                 self.problem = PROBLEM_SECOND_ROUTER
             return
-        self._mapping, self.problem = None, problem
+        self._mapping = None
+        self.problem = problem
 
     async def _find_route(self) -> RouterAddresses | None:
         """Find the route to the router, or return None if the settings or the network rule out a mapping."""

@@ -28,12 +28,14 @@ from pknd.network.port_mapping.router import (
 
 _GATEWAY_DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """Devices of version 2 answer to this as well."""
-_MAX_SEARCHES, _SEARCH_SECONDS = 3, 1
+_MAX_SEARCHES = 3
+_SEARCH_SECONDS = 1
 _TIMEOUT_SECONDS = 20.0
 """Timeout for all requests together. Small routers take a second for each of their descriptions."""
 _MAX_RESPONSE_BYTES = 256 * 1024
 """A description has some 20 KiB."""
-_ERROR_PORT_TAKEN, _ERROR_ONLY_PERMANENT = 718, 725
+_ERROR_PORT_TAKEN = 718
+_ERROR_ONLY_PERMANENT = 725
 _MAX_TRIES = 8
 """Limit on the ports to try. Other machines of the household may have the same port and the next ones."""
 

@@ -85,7 +85,8 @@ class DirectConnector:
 
         `on_slow` is called if no socket is open after `RELAY_FALLBACK_SECONDS`. Raises OSError.
         """
-        is_peer_itself, interfaces = connection.peer.device == contact.device, self._addresses.interfaces
+        is_peer_itself = connection.peer.device == contact.device
+        interfaces = self._addresses.interfaces
         self._check_consent(connection, None if is_peer_itself else contact)
         self._offer_limit.take(connection.peer.author)
         with reserve_port() as reserved:
@@ -127,21 +128,21 @@ class DirectConnector:
         Raises `Declined`.
         """
         self._check_consent(connection, request.caller)
-        contact, is_peer_itself = request.caller or contact_of(connection.peer), request.caller is None
+        contact = request.caller or contact_of(connection.peer)
+        is_peer_itself = request.caller is None
         with contextlib.ExitStack() as stack:
             reserved = stack.enter_context(reserve_port())
             own_offer = self._addresses.make_offer(
                 reserved.getsockname()[1], include_local=connection.is_relayed
             )
             if is_peer_itself and not connection.is_relayed:
-                targets, dials = [self._extra_punch_target(connection, own_offer, request.offer)], []
+                targets = [self._extra_punch_target(connection, own_offer, request.offer)]
+                dials = []
             else:
                 self._caller_limit.take((connection.peer.author, contact.author))
                 self._offer_limit.take(connection.peer.author)
-                targets, dials = (
-                    punch_targets(own_offer, request.offer),
-                    self._dial_attempts(contact, own_offer, request.offer, include_local=is_peer_itself),
-                )
+                targets = punch_targets(own_offer, request.offer)
+                dials = self._dial_attempts(contact, own_offer, request.offer, include_local=is_peer_itself)
             delay = min(m.MAX_WAIT_MS, request.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
             task = self._tasks.begin(self._connect_to_caller(contact, own_offer, targets, dials, delay))
             task.add_done_callback(lambda _: reserved.close())

@@ -107,7 +107,8 @@ class Friends:
 
     def _introducible_contacts(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
         """Select the devices that a peer may introduce. A stolen device must not learn this address."""
-        wanted, removed = self.wanted_through(connection), self._people.view.removed_devices
+        wanted = self.wanted_through(connection)
+        removed = self._people.view.removed_devices
         return [
             contact
             for contact in contacts
@@ -130,7 +131,8 @@ class Friends:
 
     def seek_message_for(self, connection: Connection) -> m.Seek:
         """Build the `Seek` message that asks a peer for the people and guests whom it may introduce."""
-        wanted, transcript = self.wanted_through(connection), connection.peer.transcript
+        wanted = self.wanted_through(connection)
+        transcript = connection.peer.transcript
         if connection not in self._lookup_hashes or self._lookup_hashes[connection][0] != wanted:
             self._lookup_hashes[connection] = (
                 wanted,

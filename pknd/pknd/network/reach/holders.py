@@ -18,7 +18,9 @@ _TIMEOUT_SECONDS = 5.0
 
 async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
     """Try to connect to a machine that has a file, unless one is connected."""
-    env, view, network = meetings.env, meetings.people.view, meetings.network
+    env = meetings.env
+    view = meetings.people.view
+    network = meetings.network
     if record.kind != "file" or not (members := view.members(record.audience or "") - view.blocked):
         return
     copies_by_version = await env.store.read(

@@ -132,7 +132,8 @@ class Introducer:
             )
 
         guest = None if served_ends[0] is connection else handle or connection.peer.author
-        pipe, tickets = Pipe(served_ends[0].peer.author, guest, is_allowed), self._network.tickets
+        pipe = Pipe(served_ends[0].peer.author, guest, is_allowed)
+        tickets = self._network.tickets
         with (
             self.pipes.reserve(pipe),
             tickets.issue() as (caller_ticket, caller_socket),

@@ -73,11 +73,9 @@ class MeetingScheduler:
 
     def start_due_meetings(self) -> float | None:
         """Start the attempts that are due, and return the seconds until the next one."""
-        now, present, connections = (
-            self.env.monotonic(),
-            self.friends.present_contacts(),
-            self.network.connections,
-        )
+        now = self.env.monotonic()
+        present = self.friends.present_contacts()
+        connections = self.network.connections
         wanted = self.friends.wanted_people()
         connected = [connection for connection in connections.values() if connection.peer.author in wanted]
         contacts = present.keys() | {
@@ -87,7 +85,8 @@ class MeetingScheduler:
             contact: plan for contact, plan in self._plans.items() if contact in contacts or plan.is_running
         }
         running_count = sum(plan.is_running for plan in self._plans.values())
-        limits, view = ViewLimits(), self.people.view
+        limits = ViewLimits()
+        view = self.people.view
         # If all members filled all their places, each meeting would evict one, who would then call another.
         is_crowded = len(contacts | {contact_of(connection.peer) for connection in connected}) > limits.full
         delays = []
@@ -108,7 +107,8 @@ class MeetingScheduler:
             if plan.due_at > now:
                 delays.append(plan.due_at - now)
             elif running_count < MAX_CONCURRENT_DIALS:
-                plan.is_running, running_count = True, running_count + 1
+                plan.is_running = True
+                running_count = running_count + 1
                 self.tasks.begin(self._run_attempt(contact, plan))
         return min(delays, default=None)
 
@@ -124,13 +124,15 @@ class MeetingScheduler:
 
     def on_disconnected(self, connection: Connection) -> None:
         """Schedule the next meeting after a connection has ended. Back off if it was refused or short."""
-        plan, now = self._plans.get(contact_of(connection.peer)), self.env.monotonic()
+        plan = self._plans.get(contact_of(connection.peer))
+        now = self.env.monotonic()
         if plan is None:
             return
         plan.failures = plan.failures + 1 if now - connection.connected_at < SHORT_CONNECTION_SECONDS else 0
         refused = connection.ended is not None and is_refusal(connection.ended.code)
         backoff = REFUSAL_BACKOFF_SECONDS if refused else backoff_seconds(plan.failures, self.env.random())
-        plan.due_at, plan.upgrade_attempts = now + backoff + self._initial_delay(connection.peer.device), 0
+        plan.due_at = now + backoff + self._initial_delay(connection.peer.device)
+        plan.upgrade_attempts = 0
 
     def retry_all(self) -> None:
         """Try everybody soon, after this machine's addresses or settings have changed."""
@@ -152,7 +154,8 @@ class MeetingScheduler:
         return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
 
     async def _run_attempt(self, contact: m.Contact, plan: _MeetingPlan) -> None:
-        due_at, backoff = plan.due_at, backoff_seconds(plan.failures + 1, self.env.random())
+        due_at = plan.due_at
+        backoff = backoff_seconds(plan.failures + 1, self.env.random())
         try:
             if not self.network.is_connected(contact.device):
                 await self._meet(contact, plan)
@@ -190,7 +193,8 @@ class MeetingScheduler:
 
     async def _meet_through(self, friend: Connection, contact: m.Contact) -> None:
         """Race a direct connection against the pipe. A direct one that comes late replaces the pipe."""
-        started_at, pipe_is_due = self.env.monotonic(), asyncio.Event()
+        started_at = self.env.monotonic()
+        pipe_is_due = asyncio.Event()
         punching = not self.memory.is_unpunchable(contact.device)
         call = self.tasks.begin(
             self.direct_connector.call(friend, contact, punching=punching, on_slow=pipe_is_due.set)

@@ -82,13 +82,15 @@ class Pipes:
 
     def bytes_today(self) -> int:
         if (day := self._env.now() // _DAY_MS) != self._day:
-            self._day, self._bytes_by_payer = day, Counter()
+            self._day = day
+            self._bytes_by_payer = Counter()
         return self._bytes_by_payer.total()
 
     def apply_settings(self) -> None:
         """Apply changed settings, and end the pipes that are no longer allowed."""
         if (limits := pipe_limits(self._config.config)) != self._limits:
-            self._limits, self._rate_buckets = limits, {}
+            self._limits = limits
+            self._rate_buckets = {}
         for pipe in self._open_pipes:
             if pipe.task is not None and not pipe.is_allowed():
                 pipe.task.cancel()
@@ -145,7 +147,8 @@ class Pipes:
         """Count relayed bytes against a person's limits, and return the seconds to wait before the next."""
         self._check_daily_limit(payer)
         self._bytes_by_payer[payer] += size
-        now, rate = self._env.monotonic(), self._limits.bytes_per_second
+        now = self._env.monotonic()
+        rate = self._limits.bytes_per_second
         if payer not in self._rate_buckets:
             self._rate_buckets[payer] = TokenBucket(rate, rate, now)
         return self._rate_buckets[payer].charge(size, now)

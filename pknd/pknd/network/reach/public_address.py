@@ -72,8 +72,6 @@ class PublicAddresses:
         if address != self.dialer.address_book(device).public_address:
             self.dialer.add_entries(device, [AddressEntry(address, PUBLIC)] if address else [], "introduced")
             self.dialer.address_book(device).set_public(address)
-            text, book = (
-                join_address(*address) if address else None,
-                to_saved_book(self.dialer.address_book(device)),
-            )
+            text = join_address(*address) if address else None
+            book = to_saved_book(self.dialer.address_book(device))
             await self.env.store.write(lambda db: save_public_address(db, device, text, book))

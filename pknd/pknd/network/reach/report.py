@@ -33,7 +33,8 @@ class ReachReporter:
     discovery: LocalDiscovery
 
     def __call__(self) -> Reachability:
-        config, pipes = self.config.config, self.reach.introducer.pipes
+        config = self.config.config
+        pipes = self.reach.introducer.pipes
         names = tuple(
             dict.fromkeys(
                 self.people.view.name(connection.peer.author)[0]
@@ -53,7 +54,8 @@ class ReachReporter:
         )
 
     def _assess_reachability(self, introducers: tuple[str, ...]) -> Reachability:
-        friends, addresses = self.reach.friends, self.reach.addresses
+        friends = self.reach.friends
+        addresses = self.reach.addresses
         if self.network.pending_address:
             return Reachability("closed", "not reachable: it waits for its address")
         if public_address := self.reach.public_addresses.own_address():

@@ -196,7 +196,8 @@ class Reach:
             )
             if messages != sent.messages and not sent.is_sending:
                 changed = [message for message in messages if message not in sent.messages]
-                sent.messages, sent.is_sending = messages, True
+                sent.messages = messages
+                sent.is_sending = True
                 # A task of its own, since a peer that reads slowly must not hold up the others.
                 self._tasks.begin(self._send_messages(connection, sent, changed))
 

@@ -89,7 +89,8 @@ class ChangeExchange:
 
     async def update_disputes(self) -> None:
         """Find the people whom this machine must inform about a team that the user is no longer in."""
-        env, view = self._env, self._people.view
+        env = self._env
+        view = self._people.view
         former_teams = [team for team in view.teams.values() if view.me not in team.people]
 
         def work(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
@@ -110,7 +111,8 @@ class ChangeExchange:
 
     async def write_due_changes(self) -> None:
         """Write the changes and rosters that are due."""
-        env, view = self._env, self._people.view
+        env = self._env
+        view = self._people.view
         if view.stale_members and await env.store.read(partial(automatic_removals, env=env)):
             await self._people.on_circles_changed(
                 await env.store.write(partial(remove_stale_members, env=env))
@@ -132,7 +134,8 @@ class ChangeExchange:
 
     async def compare(self, circle: str) -> set[AuthorId]:
         """Exchange a team's changes with its connected members, and return those with whom it succeeded."""
-        team, compared_members = self._people.view.teams.get(circle), set()
+        team = self._people.view.teams.get(circle)
+        compared_members = set()
 
         async def exchange(connection: Connection) -> None:
             with suppress(ConnectionClosed, TimeoutError):
@@ -180,14 +183,16 @@ class ChangeExchange:
         return (await self._pull(connection, circle, wanted=wanted)).is_up_to_date
 
     async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> PullResult:
-        view, author = self._people.view, connection.peer.author
+        view = self._people.view
+        author = connection.peer.author
         slot = nullcontext() if wanted or author in view.neighbours else self._stranger_slots
         async with (
             asyncio.timeout(_PULL_TIMEOUT_SECONDS),
             self._pull_locks.setdefault(connection, asyncio.Lock()),
             slot,
         ):
-            team, request = await self._env.store.read(lambda db: team_of(db, circle)), m.Pull(circle)
+            team = await self._env.store.read(lambda db: team_of(db, circle))
+            request = m.Pull(circle)
             if team is not None and author in team.people:
                 request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MAX_PROOFS :])
             try:
@@ -228,8 +233,10 @@ class ChangeExchange:
         return outcome
 
     async def _keep_notifying(self, connection: Connection) -> None:
-        wakeup, sent_offers = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
-        resync_at, backoff = self._env.monotonic() + _RESYNC_SECONDS, _RETRY_SECONDS
+        wakeup = self._env.store.changes.wakeup(Topic.PEOPLE)
+        sent_offers = dict[str, object]()
+        resync_at = self._env.monotonic() + _RESYNC_SECONDS
+        backoff = _RETRY_SECONDS
         with suppress(ConnectionClosed):
             while not lacks_ability(connection.peer.agent, Ability.TEAM_LOG):
                 if self._env.monotonic() >= resync_at:
@@ -251,7 +258,8 @@ class ChangeExchange:
             return team.log.heads, len(team.epochs)
         if self._people.view.is_shut_out(team.id, person):
             return None
-        me, heads = self._env.keys.author, team.log.heads_for(person)
+        me = self._env.keys.author
+        heads = team.log.heads_for(person)
         if not (
             heads
             and (
@@ -265,7 +273,8 @@ class ChangeExchange:
 
     async def _notify_peer(self, connection: Connection, circle: str) -> m.Changes | None:
         """Ask a peer to pull a team's changes, and return its reply, if any. Raises ConnectionClosed."""
-        store, person = self._env.store, connection.peer.author
+        store = self._env.store
+        person = connection.peer.author
         team = self._people.view.teams.get(circle)
         try:
             reply = await connection.request(m.Changed(circle), timeout_s=_PULL_TIMEOUT_SECONDS)
@@ -290,7 +299,8 @@ class ChangeExchange:
 
 
 async def _collect_replies(connection: Connection, request: m.Pull) -> list[m.Changes]:
-    collected, size = [], 0
+    collected = []
+    size = 0
     async with aclosing(connection.stream(request, timeout_s=_PULL_TIMEOUT_SECONDS)) as replies:
         async for reply in replies:
             if not isinstance(reply, m.Changes):

@@ -59,7 +59,8 @@ class GrantExchange:
 
         `sent_tags` collects the tags of the past keys that need no repeating on this connection.
         """
-        view, author = self._people.view, connection.peer.author
+        view = self._people.view
+        author = connection.peer.author
         blocks: dict[bytes, None] = {}
         if (author, connection.peer.device) in view.removed_devices:
             return []
@@ -69,7 +70,8 @@ class GrantExchange:
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self._ensure_grants(circle, connection.peer.device)
                     blocks |= dict.fromkeys(grant.block for grant in grants)
-        affected_people, sent_tags = {view.me}, set() if sent_tags is None else sent_tags
+        affected_people = {view.me}
+        sent_tags = set() if sent_tags is None else sent_tags
         for named_circle in self._people.view.circles.values():
             if author in named_circle.people:
                 affected_people |= named_circle.people
@@ -77,7 +79,8 @@ class GrantExchange:
             # A peer that has proven the newest key takes the others, so it gets them then, and once.
             is_sent_once = named_circle.id not in view.teams
             if is_sent_once and tags and not has_proven(tags[0]):
-                tags, is_sent_once = tags[:1], False
+                tags = tags[:1]
+                is_sent_once = False
             due_tags = [tag for tag in tags if tag not in sent_tags and not has_proven(tag)]
             if due_tags and self._people.may_get_key(named_circle.id, author):
                 sent_tags.update(due_tags if is_sent_once else ())
@@ -130,7 +133,8 @@ class GrantExchange:
 
     async def open_stored(self, author: AuthorId) -> bool:
         """Open an author's grants that came in a bundle. Return whether a key was new."""
-        now, device_key = self._env.now(), self._env.keys.device_key
+        now = self._env.now()
+        device_key = self._env.keys.device_key
 
         def work(db: sqlite3.Connection) -> bool:
             has_news = False
@@ -177,7 +181,8 @@ class GrantExchange:
                 "sync.bad_grant", LogLevel.WARNING, device=connection.peer.device.hex(), error=str(error)
             )
             return False
-        now, known_people = self._env.now(), self._people.view.trust_network | {connection.peer.author}
+        now = self._env.now()
+        known_people = self._people.view.trust_network | {connection.peer.author}
         blocked = self._people.view.blocked
 
         def work(db: sqlite3.Connection) -> bool:
@@ -217,7 +222,8 @@ def _is_forwarded_key(record: Record) -> bool:
 
 
 def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:
-    circle, has_news = circle_granted(grant) or TRUSTED, False
+    circle = circle_granted(grant) or TRUSTED
+    has_news = False
     for number, key in enumerate(keys):
         has_news |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
     return has_news

@@ -180,7 +180,8 @@ class Intake:
         return verified
 
     async def _store_arrivals(self, arrivals: Sequence[IncomingRecord], result: IngestResult) -> None:
-        now, near = self._env.now(), self._near()
+        now = self._env.now()
+        near = self._near()
 
         def work(db: sqlite3.Connection) -> None:
             admitted = self._filter_by_caps(db, arrivals, result)
@@ -224,7 +225,8 @@ class Intake:
     def _filter_by_caps(
         self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], result: IngestResult
     ) -> list[IncomingRecord]:
-        cap_check, admitted = CapCheck(db, self._caps), []
+        cap_check = CapCheck(db, self._caps)
+        admitted = []
         # The user may have blocked somebody while the batch was verified.
         blocked = {
             author for (author,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))

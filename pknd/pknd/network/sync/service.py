@@ -339,7 +339,8 @@ class Sync:
 
     async def update_leads(self) -> None:
         """Bring the leads that are named to peers, and wanted from them, up to the current view."""
-        before, partners = self._partners, self._people.view.partners
+        before = self._partners
+        partners = self._people.view.partners
         if partners != before:
             await self._refresh()
         if partners.lead_lists != before.lead_lists:
@@ -453,7 +454,8 @@ class Sync:
             case e.Compute():
                 return await asyncio.to_thread(effect.run)
             case e.ReadRecords(number=number):
-                person, block_filter = peer.connection.peer.author, peer.block_filter_for(number)
+                person = peer.connection.peer.author
+                block_filter = peer.block_filter_for(number)
                 return e.RecordsRead(*await read(lambda db: read_records(db, effect, person, block_filter)))
             case e.Place(ids=ids):
                 return e.Placed(await read(lambda db: locate_records(db, ids)))
@@ -604,7 +606,8 @@ class Sync:
         """Refresh whenever quotas or retention have raised floors, or grants were written."""
         while True:
             await self._refresh_due.wait()
-            are_grants_due, self._grants_due = self._grants_due, False
+            are_grants_due = self._grants_due
+            self._grants_due = False
             try:
                 await self._refresh()
             except Exception as error:
@@ -631,7 +634,8 @@ class Sync:
             self._update_node(known_epochs, circle_tags)
 
     async def _apply_departures(self) -> None:
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
 
         def apply(db: sqlite3.Connection) -> bool:
             return apply_departures(db, self._people.view) | update_former_admins(db, self._people.view)
@@ -684,9 +688,11 @@ class Sync:
         described = {}
         for tag, epoch in self._epochs.items():
             if (circle := circles_by_tag.get(tag)) is not None:
-                members, former = circle.members, circle.former
+                members = circle.members
+                former = circle.former
                 if due_removals := view.stale_members.get(circle.id):
-                    members, former = members - due_removals, former | due_removals
+                    members = members - due_removals
+                    former = former | due_removals
                 owner = circle.owner if circle.owner in view.members(circle.id) else view.me
                 ended = circle.has_epoch_ended(tag)
                 described[tag] = Circle(epoch.key, owner, members, open=True, former=former, ended=ended)

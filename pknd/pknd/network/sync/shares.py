@@ -101,7 +101,8 @@ class DiskShares:
 
     def caps(self, author: AuthorId) -> Caps | None:
         """Return the caps of an author; None for the user."""
-        view, max_disk = self._people.view, self._max_disk()
+        view = self._people.view
+        max_disk = self._max_disk()
         if author == view.me:
             return None
         if view.trust(author) is Trust.TRUSTED:
@@ -171,7 +172,8 @@ class DiskShares:
         return author in self._people.view.all_time_colleagues
 
     def _base_quota(self, author: AuthorId) -> Quota:
-        view, max_disk = self._people.view, self._max_disk()
+        view = self._people.view
+        max_disk = self._max_disk()
         quotas = [view.quotas[author]] if author in view.quotas else []
         if author in view.former_contacts:
             quotas.append(member_quota(len(view.former_contacts), max_disk=max_disk))

@@ -29,7 +29,8 @@ def encode_request(signatures: Sequence[Signed]) -> bytes:
 
 
 def _verify_request(request: bytes) -> bytes:
-    source, verdicts = io.BytesIO(request), []
+    source = io.BytesIO(request)
+    verdicts = []
     while header := source.read(_HEADER.size):
         public_key, signature, size = _HEADER.unpack(header)
         verdicts.append(verify(public_key, source.read(size), signature))

@@ -45,7 +45,8 @@ def find_former_admin_updates(
     Return tuples of (circle id, person, hash of the admins' lists of the person's valid records,
     ids of the records that still count).
     """
-    known_admins, updates = stored_admins(db), []
+    known_admins = stored_admins(db)
+    updates = []
     for audience, circle in view.circles.items():
         former = {admin for circle_id, admin in known_admins if circle_id == audience}.union(
             circle.removers

@@ -55,12 +55,11 @@ class CircleCommands:
         # Returns warnings about these people's devices that refuse a change because of its date.
         clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
     ) -> None:
-        self._sync_members, self._notify_admins, self._ask_for_copies = (
-            sync_members,
-            notify_admins,
-            ask_for_copies,
-        )
-        self._ingest_unread, self._clock_warnings = ingest_unread, clock_warnings
+        self._sync_members = sync_members
+        self._notify_admins = notify_admins
+        self._ask_for_copies = ask_for_copies
+        self._ingest_unread = ingest_unread
+        self._clock_warnings = clock_warnings
         self._env = env
         self._people = people
 
@@ -158,7 +157,8 @@ class CircleCommands:
         view = self._people.view
         if circle in view.teams:
             return []
-        members, read = view.members(circle), self._env.store.read
+        members = view.members(circle)
+        read = self._env.store.read
         warnings = self._clock_warnings(members)
         # An older release may keep a corrected roster's misdated original, which outranks the new roster.
         if (await read(ROSTER_CORRECTED_AT.of(circle).get) or 0) > self._env.now() and (

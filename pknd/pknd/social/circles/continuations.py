@@ -46,7 +46,9 @@ def continue_circle(
 
     `readmitted` are earlier admins or former members who come along as plain members.
     """
-    me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
+    me = env.keys.author
+    now = env.now()
+    names = {**claimed_names(db), **old.names}
     stale_members = read_stale_members(db, old) - {me}
     seat = Add(me, names.get(me, ""), admin=True, continues=True)
     root_change = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
@@ -109,7 +111,8 @@ def _other_variants(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 
     A circle has several variants once a member takes it over as its new admin. The original is one of them.
     """
-    continued, roster_circles = continuations(db), rostered_circles(db)
+    continued = continuations(db)
+    roster_circles = rostered_circles(db)
     originals = [
         team_from_root(db, circle_id, ORIGINAL) or roster_circles.get(circle_id)
         for circle_id in {team.id for team in continued}
@@ -199,7 +202,8 @@ def continuation_to_join(
     `will_confirm` means that the user will be asked to confirm, so a name that also fits the current version
     may switch.
     """
-    offer, current_matches = find_offer(db, view, ref), _match_current_circles(view, ref)
+    offer = find_offer(db, view, ref)
+    current_matches = _match_current_circles(view, ref)
     if "/" in ref:
         variant = next(reversed(_filter_by_name(view, ref, _other_variants(db, view.me))), None)
         return offer or (variant if will_confirm or not current_matches else None)

@@ -63,7 +63,9 @@ def write_sealed(
 
     `epoch` is the circle's key to encrypt with. `time` is the records' date, by default now.
     """
-    keys, now, written = env.keys, env.now(), []
+    keys = env.keys
+    now = env.now()
+    written = []
     for extra in fields:
         record = sign_record(
             author=keys.author,
@@ -111,7 +113,8 @@ def carry_over_departure(
 
     The user does this on taking over the circle as its admin, so that the same records stay valid.
     """
-    now, is_admin = env.now(), person in old.admins
+    now = env.now()
+    is_admin = person in old.admins
     floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
     if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
         # The user cannot list what the reader wrote as a writer before the user joined.

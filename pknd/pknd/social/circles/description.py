@@ -43,7 +43,8 @@ def describe_circle(
         )
 
     team = view.teams.get(circle.id)
-    parent_id, stale_members = followed_team(circle), view.stale_members.get(circle.id, frozenset())
+    parent_id = followed_team(circle)
+    stale_members = view.stale_members.get(circle.id, frozenset())
     items, pages, files = count_in_circle(db, circle.id) if with_counts else (0, 0, 0)
     return Circle(
         name=circle_label(view, circle),

@@ -104,8 +104,11 @@ def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
 
 
 def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Alert | None:
-    me, log, name = view.me, team.log, circle_label(view, team)
-    is_member, admins = team.id in view.circles, _format_people(view, team, team.admins)
+    me = view.me
+    log = team.log
+    name = circle_label(view, team)
+    is_member = team.id in view.circles
+    admins = _format_people(view, team, team.admins)
     # A stranger must not raise an alert by inventing a circle.
     if not is_member and team.id not in recorded_circles(db, me):
         return None

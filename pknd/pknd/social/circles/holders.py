@@ -32,10 +32,8 @@ class SharedFile(NamedTuple):
 def list_shared_files(
     db: sqlite3.Connection, view: PeopleView, circles: Collection[str], *, now: int
 ) -> list[SharedFile]:
-    reported_copies, members = (
-        read_copy_holders(db, now=now),
-        {circle: view.members(circle) for circle in circles},
-    )
+    reported_copies = read_copy_holders(db, now=now)
+    members = {circle: view.members(circle) for circle in circles}
     return [
         SharedFile(
             content,

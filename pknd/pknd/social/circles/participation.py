@@ -52,13 +52,16 @@ class ParticipationCommands(CircleCommands):
 
     async def continue_circle(self, ref: str, request: CircleRequest) -> Circle:
         """Make the user the admin of a circle whose admins are gone. A former member may do this too."""
-        env, view, online = self._env, self._people.view, self._people.online()
+        env = self._env
+        view = self._people.view
+        online = self._people.online()
         is_member = match_circles(view.circles, view, ref)
         circle = find_circle(view, ref, view.circles if is_member else await env.store.read(known_circles))
         await self._sync_members(circle.id)
 
         def take_over(db: sqlite3.Connection) -> tuple[AnyCircle, list[AuthorId], list[Record]]:
-            old, view = reload_circle(db, circle), self._people.view
+            old = reload_circle(db, circle)
+            view = self._people.view
             if view.me in old.admins:
                 raise conflict_error(f"you are an admin of {old.name}", "it needs no other beginning")
             people = resolve_people(db, view, request.people)
@@ -93,7 +96,8 @@ class ParticipationCommands(CircleCommands):
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED_REQUEST) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
         if "/" in ref and (offer := await store.read(lambda db: find_offer(db, view, ref))):
             await store.write(lambda db: continuations.mark_offer_answered(db, offer))
             warning = f"you are no longer asked to follow {self._people.view.join_names([offer.owner])}"
@@ -128,7 +132,8 @@ class ParticipationCommands(CircleCommands):
 
     async def join(self, ref: str, request: CircleRequest = _UNCONFIRMED_REQUEST) -> Circle:
         """Join a circle, ask an admin to rejoin it, or accept another member's takeover of it."""
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
         if variant := await store.read(
             lambda db: continuations.continuation_to_join(db, view, ref, will_confirm=request.ask)
         ):
@@ -202,7 +207,9 @@ class ParticipationCommands(CircleCommands):
 
         If the user is an admin, first give members time to copy the user's items that only this machine has.
         """
-        store, reached, view = self._env.store, await self._sync_members(circle.id), self._people.view
+        store = self._env.store
+        reached = await self._sync_members(circle.id)
+        view = self._people.view
         circle = await store.read(lambda db: reload_circle(db, circle))
         check_leaving_team(view, circle)
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))

@@ -22,7 +22,8 @@ def add_reader_link(
 
     A circle with one owner is first converted to a team, since only teams have roles.
     """
-    link, team = invitation_to_link(saved), members.as_team(db, env).team
+    link = invitation_to_link(saved)
+    team = members.as_team(db, env).team
     return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
 
 

@@ -30,7 +30,8 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
 
     No other member has the discarded key. Return the re-encrypted records.
     """
-    keys, written = env.keys, []
+    keys = env.keys
+    written = []
     if not needs_resealing(db, env, circle):
         return []
     key = TeamWriter(db, env, circle).ensure_key()

@@ -35,11 +35,15 @@ class RoleCommands:
     """Implementation of the command `pkn circle role`."""
 
     def __init__(self, env: Environment, people: PeopleCallbacks, circles: CircleService) -> None:
-        self._env, self._people, self._circles = env, people, circles
+        self._env = env
+        self._people = people
+        self._circles = circles
 
     async def set_role(self, ref: str, request: RoleRequest) -> Circle:
         """Set a member's role. A demoted admin is also demoted in sections where the user is an admin."""
-        env, view, role = self._env, self._people.view, request.role
+        env = self._env
+        view = self._people.view
+        role = request.role
         if role not in ROLES:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"{role[:80]!r} is no role", "choose admin, writer or reader"
@@ -134,7 +138,8 @@ def _confirm_if_risky(
 
     `others_offline` means that the circle has members besides the user and `person`, but none is online.
     """
-    name, risks = view.join_names([person]), []
+    name = view.join_names([person])
+    risks = []
     if role == ADMIN:
         risks.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
     elif person in circle.admins:
@@ -179,7 +184,8 @@ def _describe_section_roles(
     """
     name = view.join_names([person])
     for section in view.sections_of(team.id):
-        label, section_role = circle_label(view, section), _role_in(section, person)
+        label = circle_label(view, section)
+        section_role = _role_in(section, person)
         if section.id in changed_ids:
             yield f"{name} is now a {role} in the section {label} too"
         elif person in section.people and ROLES.index(section_role) < ROLES.index(role):

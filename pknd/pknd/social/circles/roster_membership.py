@@ -46,7 +46,8 @@ class RosterMembership:
     removes_blocked: ClassVar[bool] = True
 
     def check_admin(self, view: PeopleView) -> None:
-        name, owner = self.circle.name, self.circle.owner
+        name = self.circle.name
+        owner = self.circle.owner
         if self.circle.has_changes:
             raise conflict_error(
                 f"this computer lacks the latest changes of {name}", "connect to a member first"
@@ -66,7 +67,8 @@ class RosterMembership:
         people: list[AuthorId],
         request: CircleRequest,
     ) -> list[Record]:
-        circle, members = self.circle, self.circle.last.members
+        circle = self.circle
+        members = self.circle.last.members
         if len(circle.members.union(people)) > MAX_MEMBERS:
             return self.as_team(db, env).add(db, env, view, people, request)
         names = None if request.name is None else {people[0]: request.name}
@@ -228,7 +230,8 @@ class RosterMembership:
 
         Return None if the user (`me`) is not an admin of the circle.
         """
-        circle, rollback = self.circle, last_rollback(db)
+        circle = self.circle
+        rollback = last_rollback(db)
         if me not in circle.admins or not is_participant(db, me, circle):
             return None
         devices = sorted(device.hex() for author, device in removed_devices(db) if author == me)

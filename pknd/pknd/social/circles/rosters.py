@@ -95,7 +95,8 @@ def write_roster(
     ):
         begin_epoch(db, env, circle)
         stored_epochs = epochs_of(db, me, circle)
-    epoch, key_numbers = stored_epochs[0].key, {} if previous is None else previous.epochs
+    epoch = stored_epochs[0].key
+    key_numbers = {} if previous is None else previous.epochs
     number = key_numbers.get(epoch.tag, next_key_number(previous))
     # Keys are numbered. `members` gives each person's oldest key, and all start at `min_key_number` or later.
     first_common_key = max([min_key_number, *members.values()])
@@ -146,7 +147,8 @@ def write_farewell_roster(
     `members` are the people who stay. Return the records to send, or [] if no one is removed.
     """
     # Use the old key, which the removed members can still read.
-    last, epoch = circle.last, epoch_of(db, circle.last.tag)
+    last = circle.last
+    epoch = epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
     staying = {person: first_key for person, first_key in last.members.items() if person in members}
@@ -245,7 +247,8 @@ def ingest_rosters(
 
     `received` pairs each verified record with the keys decrypted from that record.
     """
-    me, now = env.keys.author, env.now()
+    me = env.keys.author
+    now = env.now()
     keys = {decrypted_keys[0].tag: decrypted_keys[0] for _, decrypted_keys in received if decrypted_keys}
     stored_epochs = {epoch.key.tag: epoch for epoch in epochs(db)}
     keys |= {tag: epoch.key for tag, epoch in stored_epochs.items()}
@@ -302,7 +305,8 @@ def key_grants_for_device(
     Each key is encrypted for the device, and comes with a record signed by the circle's owner as proof.
     """
     for tag in tags:
-        epoch, grants = epoch_of(db, tag), list(_owner_grant_blocks(db, circle.owner, tag))
+        epoch = epoch_of(db, tag)
+        grants = list(_owner_grant_blocks(db, circle.owner, tag))
         if epoch is not None and grants:
             yield from grants
             yield _sign_device_grant(env, epoch.key, circle.owner, device).block

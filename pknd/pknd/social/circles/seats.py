@@ -55,7 +55,8 @@ def admit_guest(
 
     `allow_expired` lets an invitation count that has merely expired.
     """
-    me, circle = env.keys.author, known_circle(db, audience)
+    me = env.keys.author
+    circle = known_circle(db, audience)
     # Release 0.3 can make a link into a section.
     if circle is None or followed_team(circle):
         return JoinState.UNKNOWN, None
@@ -63,7 +64,8 @@ def admit_guest(
     saved = next(
         (invitation for invitation in own_invitations if invitation_to_link(invitation).key == key), None
     )
-    members, is_admin = membership(circle), _is_admin(db, me, circle)
+    members = membership(circle)
+    is_admin = _is_admin(db, me, circle)
     state = members.invitation_state(db, env, key, saved)
     if state is None:
         if not is_admin or saved is None:

@@ -94,7 +94,8 @@ def check_section_writable(db: Connection, view: PeopleView, audience: str) -> N
 
 def stale_members_message(view: PeopleView, section: AnyCircle, stale_members: frozenset[AuthorId]) -> str:
     """Explain that a section is read-only until `stale_members`, who are not in its team, are removed."""
-    team, admins = audience_label(view, followed_team(section) or ""), section.admins - stale_members
+    team = audience_label(view, followed_team(section) or "")
+    admins = section.admins - stale_members
     stale_names = (
         f"{view.join_names(stale_members)}, who {'is' if len(stale_members) == 1 else 'are'} not in {team}"
     )

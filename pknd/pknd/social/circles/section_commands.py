@@ -21,7 +21,9 @@ from pknd.storage.store.social.people import holder_of_petname
 class SectionCommands(CircleCommands):
     async def new_section(self, name: str, ref: str, request: CircleRequest) -> Circle:
         """Create a section of the team `ref`, with the user and the colleagues that the request names."""
-        env, view, name = self._env, self._people.view, validate_circle_name(name)
+        env = self._env
+        view = self._people.view
+        name = validate_circle_name(name)
         team = find_managed_circle(view, ref)
         people = await env.store.read(lambda db: resolve_people(db, view, request.people))
         await self._sync_members(team.id)

@@ -24,8 +24,10 @@ def write_section(
     db: Connection, env: Environment, name: str, team: AnyCircle, people: Sequence[AuthorId]
 ) -> list[Record]:
     """Create a section in which `people` have the same roles as in the team. Return the records to send."""
-    me, names = env.keys.author, {**claimed_names(db), **team.names}
-    audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
+    me = env.keys.author
+    names = {**claimed_names(db), **team.names}
+    audience = named_circle(me, name)
+    roles = dict.fromkeys(readers_of(team), READER)
     set_circle_choice(db, audience, is_in=True)
     save_sync_time(db, audience, env.now())
     # The members are added after `Follows`, so no member ever stores the section as a plain circle.
@@ -58,7 +60,8 @@ def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: Autho
 
 def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[AuthorId]]:
     """Map section ids to the people whom this machine must remove because they are not in the team."""
-    me, removals = env.keys.author, {}
+    me = env.keys.author
+    removals = {}
     for section in managed_sections(db, me):
         team = known_circle(db, section.followed_team_id or "")
         if team is None or not (people := people_to_remove(me, section, team)):

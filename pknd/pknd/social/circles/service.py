@@ -57,7 +57,8 @@ class CircleService(SectionCommands, ParticipationCommands):
         """Create a circle with the user as its owner."""
         if request.team is not None:
             return await self.new_section(name, request.team, request)
-        view, name = self._people.view, validate_circle_name(name)
+        view = self._people.view
+        name = validate_circle_name(name)
         audience = named_circle(view.me, name)
         if name.casefold() in {
             circle.name.casefold() for circle in view.circles.values() if circle.owner == view.me
@@ -89,15 +90,15 @@ class CircleService(SectionCommands, ParticipationCommands):
 
     async def promote(self, ref: str, request: CircleRequest) -> Circle:
         """Promote the members named in the request to admins of the circle `ref`."""
-        env, view = self._env, self._people.view
-        circle, people = find_managed_circle(view, ref), await self.requested_people(request)
+        env = self._env
+        view = self._people.view
+        circle = find_managed_circle(view, ref)
+        people = await self.requested_people(request)
         reached_members = await self.change_members(
             circle, lambda db, members: members.as_team(db, env).promote(db, env, view, people)
         )
-        description, warnings = (
-            await self.circle(ref),
-            ["admins are equal: each can add and remove anybody, you too"],
-        )
+        description = await self.circle(ref)
+        warnings = ["admins are equal: each can add and remove anybody, you too"]
         if not all(map(circle.has_past, people)):
             warnings.append("an admin also reads what was in the team before they joined")
         if readers_of(circle).intersection(people):
@@ -148,8 +149,10 @@ class CircleService(SectionCommands, ParticipationCommands):
             if len(request.people) != 1:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
             request = replace(request, name=validate_member_name(request.name))
-        env, view = self._env, self._people.view
-        circle, people = find_managed_circle(view, ref), await self.requested_people(request)
+        env = self._env
+        view = self._people.view
+        circle = find_managed_circle(view, ref)
+        people = await self.requested_people(request)
         is_rename = request.name is not None and people[0] in circle.people
 
         def add_members(db: sqlite3.Connection, members: Membership) -> list[Record]:
@@ -182,7 +185,8 @@ class CircleService(SectionCommands, ParticipationCommands):
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
         """Remove people from a circle, so that they cannot read new items."""
-        env, view = self._env, self._people.view
+        env = self._env
+        view = self._people.view
         circle = find_managed_circle(view, ref)
         people = await self.requested_people(request, allow_blocked=not membership(circle).removes_blocked)
         warnings = [
@@ -252,7 +256,8 @@ class CircleService(SectionCommands, ParticipationCommands):
 
     async def accept_withheld(self, ref: str, request: CircleRequest) -> Circle:
         """Accept the hidden changes of the named former members or readers, so that all members see them."""
-        env, view = self._env, self._people.view
+        env = self._env
+        view = self._people.view
         circle = find_managed_circle(view, ref)
         people = await self.requested_people(request)
         if circle.former.union(readers_of(circle)).issuperset(people):
@@ -282,7 +287,8 @@ class CircleService(SectionCommands, ParticipationCommands):
     async def delete(self, ref: str) -> Circle:
         """Remove all members of a circle, and stop listing it."""
         view = self._people.view
-        circle, before = find_managed_circle(view, ref), await self.circle(ref)
+        circle = find_managed_circle(view, ref)
+        before = await self.circle(ref)
         await self.change_members(circle, lambda db, members: members.remove_all(db, self._env, view))
         await self._env.store.write(lambda db: set_circle_choice(db, circle.id, is_in=False))
         await self._people.on_circles_changed(())

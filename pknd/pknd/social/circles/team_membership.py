@@ -78,7 +78,8 @@ class TeamMembership:
         request: CircleRequest,
     ) -> list[Record]:
         """Add people to the circle."""
-        team, parent_team = self.team, view.circles.get(self.team.followed_team_id or "")
+        team = self.team
+        parent_team = view.circles.get(self.team.followed_team_id or "")
         # A newcomer to a section keeps the name that they have in its team, and a reader stays one.
         names = {**view.names, **(parent_team.names if parent_team else {}), **team.names}
         readers = {
@@ -118,7 +119,8 @@ class TeamMembership:
         """Remove people from the circle, and replace the circle's key."""
         team = self.team
         refuse_if_any(view, set(people).difference(team.people, team.former), f"not in {team.name}")
-        admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
+        admins = team.admins.intersection(people)
+        others = team.people.difference(people, [view.me])
         is_current = is_recent(db, last_sync_time(db, team.id), env.now(), _RECENT_SYNC_MS)
         if admins and others and not (request.yes or is_current):
             raise confirmation_error(
@@ -131,7 +133,8 @@ class TeamMembership:
 
     def remove_all(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         """Remove all other members, as part of deleting the circle."""
-        team, hint = self.team, "leave the team, or remove them first"
+        team = self.team
+        hint = "leave the team, or remove them first"
         refuse_if_any(view, team.admins - {view.me}, f"in charge of {team.name} too", hint)
         acts = [*self._revocations(), *map(Remove, sorted(team.people - {view.me}))]
         return self._write_changes(db, env, view, acts, yes=True)
@@ -213,7 +216,8 @@ class TeamMembership:
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         """Raise DomainError if the user may not leave the circle now."""
-        team, me = self.team, view.me
+        team = self.team
+        me = view.me
         if team.admins == {me}:
             raise conflict_error(
                 f"you are the last admin of {team.name}", "name another admin first, or delete the team"
@@ -237,7 +241,8 @@ class TeamMembership:
 
     def is_leave_pending(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether the user has chosen to leave the circle, but still has to tell an admin."""
-        log, resigned_seats = self.team.log, (LEFT_TEAM_SEATS.of(self.team.id).get(db) or "").split()
+        log = self.team.log
+        resigned_seats = (LEFT_TEAM_SEATS.of(self.team.id).get(db) or "").split()
         was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
         return any(seat.id.hex() in resigned_seats or not was_out for seat, _ in log.seats(me))
 

@@ -85,7 +85,8 @@ def answer_pull(
 
     Add the keys that it may have, if `with_keys` or if it is the user's own device. Strangers get nothing.
     """
-    team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
+    team = team_of(db, pull.circle)
+    is_own = peer.author == env.keys.author
     if team is None or _is_removed_device(db, team.log, peer):
         return m.Changes()
     if not is_own and read_stale_members(db, team) & {peer.author, env.keys.author}:
@@ -117,10 +118,13 @@ def ingest_pull_reply(
     `is_requested` means that the user asked for this circle, so the limit on stored circles does not apply.
     `baseline_log` is an earlier log to check the changes against, for replies that count as simultaneous.
     """
-    me, now, old_team = env.keys.author, env.now(), team_of(db, reply.circle)
+    me = env.keys.author
+    now = env.now()
+    old_team = team_of(db, reply.circle)
     if peer.author != me and peer.author in read_stale_members(db, old_team):
         return PullResult()
-    changes, followed_root = list(reply.changes), ORIGINAL if old_team is None else old_team.log.root
+    changes = list(reply.changes)
+    followed_root = ORIGINAL if old_team is None else old_team.log.root
     # A peer with another root holds none of the ids that were named, and so begins with its first change.
     root = next((root_begun_by(change) for change in changes if change.seat is None), followed_root)
     root_team = team_from_root(db, reply.circle, root)
@@ -183,7 +187,10 @@ def people_to_notify(db: sqlite3.Connection, env: Environment, team: Team) -> tu
     conflicting removals. `people` then has all members, since they may have seen only one of the removals.
     It also has those whom the user recently added while being removed, who may wrongly think they are in.
     """
-    me, log, now, arrivals = env.keys.author, team.log, env.now(), change_arrival_times(db, team.id)
+    me = env.keys.author
+    log = team.log
+    now = env.now()
+    arrivals = change_arrival_times(db, team.id)
     guests = {
         person
         for person in team.voided
@@ -216,10 +223,8 @@ def is_informed_peer(db: sqlite3.Connection, env: Environment, team: Team, peer:
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
     if is_out_of_sync(db, env, team) and peer not in team.admins:
         # The user's own change that came back after a restore has an arrival time later than its date.
-        since, arrivals = (
-            max(last_sync_time(db, team.id), env.now() - MAX_SYNC_AGE_MS),
-            change_arrival_times(db, team.id),
-        )
+        since = max(last_sync_time(db, team.id), env.now() - MAX_SYNC_AGE_MS)
+        arrivals = change_arrival_times(db, team.id)
         seats = [
             seat
             for seat in seats
@@ -238,7 +243,8 @@ def _can_store_offer(db: sqlite3.Connection, log: ChangeLog, followed_root: byte
     If the circle is known, the person must be or have been a member. The offers must fit the size limits.
     `followed_root` identifies the log that the user now uses, which does not count towards the limits.
     """
-    circle, founder = known_circle(db, log.circle), log.changes[0].author
+    circle = known_circle(db, log.circle)
+    founder = log.changes[0].author
     change_count, root_count = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",
         (log.circle, followed_root, log.root),

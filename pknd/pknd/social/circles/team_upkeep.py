@@ -93,7 +93,8 @@ def find_intruders(
 
 
 def needs_upkeep(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
-    team, me = team_of(db, circle), env.keys.author
+    team = team_of(db, circle)
+    me = env.keys.author
     if team is None or me not in {team.owner, *team.admins} or not may_auto_update(db, env, team):
         return False
     # Plain members make a key only when they write: all of them would do it at once.

@@ -63,8 +63,12 @@ class TeamWriter:
 
     def write(self, *acts: Act) -> None:
         """Sign member changes and add them to the circle's log."""
-        db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
-        log, device = team.log, device_block(db, keys.device)
+        db = self._db
+        keys = self._env.keys
+        team = self.team
+        now = self._env.now()
+        log = team.log
+        device = device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
@@ -88,7 +92,8 @@ class TeamWriter:
 
     def convert_roster(self, circle: NamedCircle, invitations: Iterable[Link]) -> None:
         """Start the team's log by copying the members, keys and invitations of a circle with one owner."""
-        names, start = {**claimed_names(self._db), **circle.names}, circle.last.start
+        names = {**claimed_names(self._db), **circle.names}
+        start = circle.last.start
         self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
         self.write(
             *epochs_missing_from_log(self._db, self.team),
@@ -116,13 +121,17 @@ class TeamWriter:
         If `strict`, the records of removed people stay valid only if this machine already has them.
         """
         self.write(*acts)
-        db, env, key, records = self._db, self._env, self.ensure_key(), []
+        db = self._db
+        env = self._env
+        key = self.ensure_key()
+        records = []
         if is_legacy_roster_outdated(db, env.keys.author, self.team):
             if len(self.team.log.heads) > 1:
                 self.write(Merge())
             records += write_legacy_rosters(db, env, self.team)
         for person in sorted(self._seen_members - self.team.people):
-            is_admin, is_reader = person in self._old_admins, person in self._old_readers
+            is_admin = person in self._old_admins
+            is_reader = person in self._old_readers
             records += write_departure(
                 db, env, self._circle, key, person, strict=strict, is_admin=is_admin, is_reader=is_reader
             )
@@ -150,7 +159,8 @@ def device_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
 
 def _unlogged_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the members' removed devices that are not in the team's log yet."""
-    loss_counts, unlogged = Counter(person for person, _ in team.log.lost), []
+    loss_counts = Counter(person for person, _ in team.log.lost)
+    unlogged = []
     for loss in device_losses(db, team):
         if loss.device not in team.log.lost and loss_counts[loss.retraction.author] < MAX_LOST_DEVICES:
             loss_counts[loss.retraction.author] += 1

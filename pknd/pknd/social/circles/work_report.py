@@ -62,7 +62,8 @@ def build_work_report(
         if delivery.is_content and delivery.stage == DeliveryStage.LOCAL
     ]
     single_copy_rows = list(dict.fromkeys([*single_copy_rows, *reversed(local_rows)]))
-    withheld, unread = _all_withheld_work(db, view, circle), unread_mailbox_work(db, view, circle)
+    withheld = _all_withheld_work(db, view, circle)
+    unread = unread_mailbox_work(db, view, circle)
     unaccepted = [
         *(_describe_contribution(db, view, record) for record in withheld[:MAX_LISTED_ENTRIES]),
         *unread,
@@ -98,7 +99,8 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
     )
     alerts = refusal_alerts(db, view) + rejoin_alerts(db, view) + stale_member_alerts(view)
     for audience, circle in view.circles.items():
-        name, truncated = circle_label(view, circle), _truncated_authors(db, view, audience)
+        name = circle_label(view, circle)
+        truncated = _truncated_authors(db, view, audience)
         late_work_hint = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
         # `full_circles` names the circles whose texts did not fit on disk.
         if truncated or audience in full_circles:
@@ -171,7 +173,8 @@ def unread_mailbox_work(
 
     The store gets these changes only once an admin accepts them.
     """
-    contributions, people = {}, view.former_members(circle) - view.blocked
+    contributions = {}
+    people = view.former_members(circle) - view.blocked
     lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
     for audience, sealed_id, author, kind, item, title in chain(*lists):
         if audience == circle and author in people and kind in _WORK_KINDS and not get_record(db, sealed_id):

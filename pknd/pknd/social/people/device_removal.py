@@ -78,11 +78,10 @@ class DeviceRemoval:
         Raises:
             DomainError: no such device, this one, missing or wrong words, or records are still arriving.
         """
-        env, own_devices = self._env, (await self._devices.devices()).devices
-        target, this_device_added = (
-            find_device(own_devices, ref),
-            next(device.added for device in own_devices if device.this),
-        )
+        env = self._env
+        own_devices = (await self._devices.devices()).devices
+        target = find_device(own_devices, ref)
+        this_device_added = next(device.added for device in own_devices if device.this)
         self._check_request(target, request)
         # A later removal only adds to the list.
         if target.removed is None and not request.force:
@@ -123,7 +122,8 @@ class DeviceRemoval:
 
     def _loss_warnings(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:
         """Yield warnings about the articles, feeds and team members that removing `device` would lose."""
-        view, advice = self._people.view, "update pkn there, and let the two computers meet first"
+        view = self._people.view
+        advice = "update pkn there, and let the two computers meet first"
         if pages := count_missing_pages(db, view.me, device):
             yield f"this computer lacks {count(pages, 'article')} saved on it: {advice}"
         if has_unshared_feeds(db, view.me, device):
@@ -174,12 +174,13 @@ class DeviceRemoval:
 
         All happens in one transaction, so that no key is made for people whom the thief let in.
         """
-        env, me, now = self._env, self._env.keys.author, self._env.now()
-        plan, earlier_removal = plan_removal(db, env.keys, device, cutoff), removed_at(db, me, device)
-        roster_intruders, decryption_keys = (
-            _find_roster_intruders(db, plan.void_ids),
-            [env.keys.device_key, key],
-        )
+        env = self._env
+        me = self._env.keys.author
+        now = self._env.now()
+        plan = plan_removal(db, env.keys, device, cutoff)
+        earlier_removal = removed_at(db, me, device)
+        roster_intruders = _find_roster_intruders(db, plan.void_ids)
+        decryption_keys = [env.keys.device_key, key]
         forget_void_states(db, me, decryption_keys, plan.void_ids)
         save_device_loss(db, device, cutoff.time, cutoff.received, now)
         records = []

@@ -31,7 +31,9 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         DomainError: the device must be joined but the author's secret is not here.
     """
     written: list[Record] = []
-    keys, now, folder = env.keys, env.now(), env.home / "keys"
+    keys = env.keys
+    now = env.now()
+    folder = env.home / "keys"
     if device_record_id(db, keys.device) is None:
         record = read_device_record(folder, keys.author, keys.device)
         if record is not None or is_recovering(folder):

@@ -46,7 +46,8 @@ _FUTURE_RECORDS_SQL = (
 
 def future_dated_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str]:
     """List the kinds that `redate_kind` can repair at `now`, in the order in which peers need them."""
-    keys, latest = env.keys, now + REFUSED_AHEAD_MS
+    keys = env.keys
+    latest = now + REFUSED_AHEAD_MS
     device_kinds = ["device"] if keys.author_key and has_joined_after(db, keys.device, latest) else []
     values = (keys.author, latest, keys.device)
     return device_kinds + [
@@ -64,7 +65,8 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
 
     Raise the same errors as `redate_item`.
     """
-    keys, now = env.keys, env.now()
+    keys = env.keys
+    now = env.now()
     if kind == "device" and keys.author_key is not None:
         record = Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)
         ingest(db, record, now=now)
@@ -80,7 +82,8 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
         roster.id: roster for roster in rosters(db) if roster.owner == keys.author and kind == "grant"
     }
     well_dated_rosters = [roster for roster in own_rosters.values() if roster.time <= latest]
-    writer, copy_ids = CopyWriter(db, env), dict[Cid, Cid]()
+    writer = CopyWriter(db, env)
+    copy_ids = dict[Cid, Cid]()
     dates = _TimeCorrector(max([now, *(roster.time for roster in well_dated_rosters)]), latest)
     for original in originals:
         old, extra = original.record, dict(original.record.extra)
@@ -122,7 +125,8 @@ class _TimeCorrector:
     """
 
     def __init__(self, start: int, latest: int) -> None:
-        self._start, self._latest = start, latest
+        self._start = start
+        self._latest = latest
         self._new_times: dict[int, int] = {}
         self._join_times: dict[tuple[AuthorId, int], int] = {}
         self._leave_times: dict[tuple[str, bytes], int] = {}

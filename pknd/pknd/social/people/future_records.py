@@ -103,7 +103,8 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
         f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN_RECORDS_SQL} ORDER BY rowid",  # noqa: S608
         {"me": env.keys.author, "device": env.keys.device, "item": item},
     )
-    writer, latest = CopyWriter(db, env), env.now() + REFUSED_AHEAD_MS
+    writer = CopyWriter(db, env)
+    latest = env.now() + REFUSED_AHEAD_MS
     copy_ids: dict[Cid, Cid] = {}
     originals: list[StoredRecord] = []
     for stored in map(stored_from_row, rows.fetchall()):
@@ -145,12 +146,15 @@ class CopyWriter:
     """Writer of redated copies of records, with increasing times and the same keys as their originals."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
-        self._db, self._env, self._time = db, env, env.now()
+        self._db = db
+        self._env = env
+        self._time = env.now()
         self.written: list[Record] = []
 
     def write(self, template: Record, original: StoredRecord, time: int | None = None) -> Record:
         """Sign and store a copy of `original` that has the fields of `template`. Return the copy."""
-        env, keys = self._env, self._env.keys
+        env = self._env
+        keys = self._env.keys
         self._time += 1
         record = sign_record(
             author=keys.author,
@@ -195,10 +199,8 @@ def _build_copy(old: Record, copy_ids: Mapping[Cid, Cid]) -> Record:
             return list(map(map_links, value))
         return CidLink(copy_ids.get(value.cid, value.cid)) if isinstance(value, CidLink) else value
 
-    body, new = (
-        old.body,
-        replace(old, extra={name: map_links(field_value) for name, field_value in old.extra.items()}),
-    )
+    body = old.body
+    new = replace(old, extra={name: map_links(field_value) for name, field_value in old.extra.items()})
     if isinstance(body, Item):
         if old.item is None and name_in(old.audience or "") is not None:
             body = replace(body, owner=old.author)

@@ -23,15 +23,19 @@ class NewerReleases:
     """Source of the alert that a peer runs a newer pkn, which the user can dismiss."""
 
     def __init__(self, store: Store, config: ConfigFile, people: CurrentView) -> None:
-        self._store, self._config, self._people = store, config, people
+        self._store = store
+        self._config = config
+        self._people = people
 
     async def alerts(self) -> list[Alert]:
-        people_by_release, view = await self._read_releases(), self._people.view
+        people_by_release = await self._read_releases()
+        view = self._people.view
         if not (releases := people_by_release.keys() - set(self._config.config.skip_releases or ())):
             return []
         newest = max(releases, key=release_numbers)
         if view.me in people_by_release[newest]:
-            holder, advice = "another computer of yours", "install it here in the same way"
+            holder = "another computer of yours"
+            advice = "install it here in the same way"
         else:
             holder = min(view.name(person)[0] for person in people_by_release[newest])
             advice = f"ask {holder} or your IT department where to get it, and install it over this one"
@@ -52,10 +56,8 @@ class NewerReleases:
 
 
 def _newer_releases(db: sqlite3.Connection, view: PeopleView) -> dict[str, set[AuthorId]]:
-    known_people, own_release = (
-        view.trusted.union({view.me}, *view.colleagues.values()),
-        release_numbers(VERSION),
-    )
+    known_people = view.trusted.union({view.me}, *view.colleagues.values())
+    own_release = release_numbers(VERSION)
     people_by_release: dict[str, set[AuthorId]] = {}
     for person, agent in known_peer_versions(db):
         program, _, release = agent.partition("/")

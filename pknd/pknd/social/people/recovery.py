@@ -73,7 +73,8 @@ class Recovery:
 
     async def recent_recovery(self) -> Recovered | None:
         """Return the status of a recovery that happened in the last day or is still expected, or None."""
-        progress, now = await self._env.store.read(recovery_progress), self._env.now()
+        progress = await self._env.store.read(recovery_progress)
+        now = self._env.now()
         if progress is None:
             return None
         if not progress.applied_state_time:

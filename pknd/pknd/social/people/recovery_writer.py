@@ -72,7 +72,8 @@ class RecoveryWriter:
         """Write recovery records whenever they are due, as long as the daemon runs."""
         while True:
             await self._wakeup.wait(debounce=DEBOUNCE_S)
-            scopes, self._published_scopes = self._published_scopes, set()
+            scopes = self._published_scopes
+            self._published_scopes = set()
             force = self._env.random() < DECOY_PROBABILITY and await self._has_shared_scope(scopes)
             await self._write_if_due(force=force)
 
@@ -94,7 +95,8 @@ class RecoveryWriter:
 
     def _seconds_until_due(self, db: sqlite3.Connection, force: bool) -> float | None:
         """Return the seconds until the state must be written, or None if it need not be written."""
-        me, now = self._env.keys.author, self._env.now()
+        me = self._env.keys.author
+        now = self._env.now()
         progress = recovery_progress(db)
         if (
             progress is not None
@@ -104,7 +106,8 @@ class RecoveryWriter:
             return None
         if is_state_backed_up(db, me) and not force:
             return None
-        digest, written_digest = _state_digest(own_state(db, me)), OWN_STATE.get(db)
+        digest = _state_digest(own_state(db, me))
+        written_digest = OWN_STATE.get(db)
         if written_digest is None or written_digest[:KEY_BYTES] != digest[:KEY_BYTES]:
             # Without its key a sealed publication can never be read again.
             return 0.0
@@ -116,7 +119,8 @@ class RecoveryWriter:
 
     def _write_state(self, db: sqlite3.Connection) -> list[Record]:
         """Write the state, and retract earlier series that are no longer needed."""
-        env, me = self._env, self._env.keys.author
+        env = self._env
+        me = self._env.keys.author
         state = own_state(db, me)
         series, old_series = plan_recovery_series(db, me)
         records = recovery_records(

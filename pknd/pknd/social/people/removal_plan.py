@@ -90,7 +90,8 @@ def choose_cutoff(request: RemoveDeviceRequest, *, this_device_added: int) -> Cu
 
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
     """Sort the stored records of a device into those that stay valid and those that do not."""
-    plan, already_listed = RemovalPlan(cutoff), ids_listed_as_valid(db, keys.author, device)
+    plan = RemovalPlan(cutoff)
+    already_listed = ids_listed_as_valid(db, keys.author, device)
     incomplete_rows = set(
         db.execute(
             "SELECT record FROM payload JOIN record ON record.rowid = record WHERE head AND NOT complete"

@@ -92,7 +92,8 @@ class People:
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
         """Set the dependencies that themselves need this service. The daemon calls this once."""
-        self._publisher, self.online = publisher, online
+        self._publisher = publisher
+        self.online = online
 
     @property
     def give_leads(self) -> bool | None:
@@ -104,7 +105,8 @@ class People:
 
         First rotate the keys that a removed device knows, and repair conflicting member lists.
         """
-        me, max_disk = self._env.keys.author, self._max_disk()
+        me = self._env.keys.author
+        max_disk = self._max_disk()
 
         def build_view(db: sqlite3.Connection) -> PeopleView:
             view = read_view(db, me, max_disk=max_disk, now=self._env.now(), earlier=self.view)
@@ -139,7 +141,8 @@ class People:
 
     async def _hide_leads(self, view: PeopleView) -> PeopleView:
         """Mark new leads in the store before sync wants them, so that their records are never listed."""
-        store, known = self._env.store, view.known_people | view.blocked
+        store = self._env.store
+        known = view.known_people | view.blocked
         if any(await store.read(lambda db: plan_lead_hiding(db, view.leads, known))):
             try:
                 await store.write(lambda db: update_hidden_leads(db, view.leads, known))
@@ -165,10 +168,12 @@ class People:
                 await self._env.store.write(lambda db: save_member_changes(db, find_changes(db)))
 
     async def people(self, *, with_counts: bool = True) -> PeopleShape:
-        view, online = self.view, self.online()
+        view = self.view
+        online = self.online()
 
         def describe_all(db: sqlite3.Connection) -> PeopleShape:
-            counts, last_seen = count_notes_by_author(db) if with_counts else {}, last_heard_times(db)
+            counts = count_notes_by_author(db) if with_counts else {}
+            last_seen = last_heard_times(db)
             everybody = {*listed_authors(db), view.me}
             ranks = {**dict.fromkeys(view.circle_only_people, 1.5), **view.distances}
             ordered = sorted(
@@ -188,7 +193,8 @@ class People:
 
     async def summarise_readable(self) -> Readable:
         """Summarise the user's items that a trusted person can read."""
-        view, now = self.view, self._env.now()
+        view = self.view
+        now = self._env.now()
         return await self._env.store.read(lambda db: summarise_trusted_items(db, view, now=now))
 
     async def trust(
@@ -338,7 +344,8 @@ class People:
         An epoch begins if there is none, so that a new member gets the keys of earlier items at once, and
         learns that the user trusts them.
         """
-        env, members = self._env, self.view.readers(circle)
+        env = self._env
+        members = self.view.readers(circle)
 
         def write_key_grants(db: sqlite3.Connection) -> list[Record]:
             if name_in(circle) is not None:
@@ -365,7 +372,8 @@ class People:
 
         The user has just written for these readers.
         """
-        store, tags = self._env.store, set(map(scope_of, records))
+        store = self._env.store
+        tags = set(map(scope_of, records))
         if not store.pause.is_active:
             return
         circles = await store.read(lambda db: {epoch.circle for tag in tags if (epoch := epoch_of(db, tag))})
@@ -373,7 +381,8 @@ class People:
 
     async def release_circle_keys(self, circles: Iterable[str]) -> None:
         """Let the current readers of `circles` get their keys although sharing is paused."""
-        store, view = self._env.store, self.view
+        store = self._env.store
+        view = self.view
         if await store.pause.allow(
             *(_key_permission_id(circle, reader) for circle in circles for reader in view.readers(circle))
         ):
@@ -391,7 +400,8 @@ class People:
         return await self._env.store.read(lambda db: find_person(db, view, ref))
 
     async def _describe(self, author: AuthorId) -> Person:
-        view, online = self.view, self.online()
+        view = self.view
+        online = self.online()
         return await self._env.store.read(
             lambda db: _describe_person(
                 db, author, view, online, count_notes_by_author(db).get(author, 0), last_heard_times(db)

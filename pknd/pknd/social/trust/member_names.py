@@ -77,7 +77,8 @@ def name_with_key(name: str, person: AuthorId) -> str:
 
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
     """Return a newcomer's name, with a number appended if a present or former member has it."""
-    name, used = member_name(requested_name), {*map(normalise_name, circle.names.values())}
+    name = member_name(requested_name)
+    used = {*map(normalise_name, circle.names.values())}
     if normalise_name(name) not in used:
         return name
     stem = name.encode()[: MEMBER_NAME_BYTES - _NUMBER_SUFFIX_BYTES].decode(errors="ignore").rstrip()

@@ -83,7 +83,8 @@ def make_backup(
         DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
             What was at `target` is still there.
     """
-    author, device_key = read_author_id(home.keys), read_device_key(home.keys)
+    author = read_author_id(home.keys)
+    device_key = read_device_key(home.keys)
     if author is None or device_key is None or not home.database.exists():
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
@@ -122,10 +123,12 @@ def make_backup(
                 lambda done: progress(done, size, "checking")
             )
             items = _count_own_items(db, author)
-            missing_names, rollback = _name_missing_items(db, author, lost_rows), last_rollback(db)
+            missing_names = _name_missing_items(db, author, lost_rows)
+            rollback = last_rollback(db)
         earlier_backup = None
         if missing_names and (mark_incomplete or target.exists()):
-            earlier_backup, target = target if target.exists() else None, incomplete_backup_path(target)
+            earlier_backup = target if target.exists() else None
+            target = incomplete_backup_path(target)
         if may_hold_unique_data(target, author, rollback, now=now):
             earlier_backup = set_aside(target)
         replacement.path = target
@@ -183,7 +186,9 @@ def _write_archive(
     """Write keys, settings, database and own blocks. Return the rows of records whose contents are lost."""
     blocks = _own_blocks(db, author, with_files=with_files)
     database_size = os.fstat(copy.fileno()).st_size
-    total, done, lost_rows = database_size + sum(size for _, size in blocks), database_size, set[int]()
+    total = database_size + sum(size for _, size in blocks)
+    done = database_size
+    lost_rows = set[int]()
     files = BlockFiles(home.blocks)
     # Streaming keeps memory constant, however large the backup is.
     with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
@@ -191,7 +196,8 @@ def _write_archive(
             if path.exists():
                 _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
         tar_info = tarfile.TarInfo(DATABASE_NAME)
-        tar_info.size, tar_info.mode = database_size, 0o600
+        tar_info.size = database_size
+        tar_info.mode = 0o600
         archive.addfile(tar_info, _ProgressReader(copy, lambda read: progress(read, total, "saving")))
         for cid, size in blocks:
             try:
@@ -248,7 +254,8 @@ class _ProgressReader(io.RawIOBase):
 
 def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None:
     tar_info = tarfile.TarInfo(name)
-    tar_info.size, tar_info.mode = len(content), 0o600
+    tar_info.size = len(content)
+    tar_info.mode = 0o600
     archive.addfile(tar_info, io.BytesIO(content))
 
 

@@ -201,7 +201,8 @@ def read_header(file: IO[bytes]) -> Header:
     encoded = file.read(length)
     try:
         fields = Fields(decode(encoded, most_bytes=_MAX_HEADER_BYTES))
-        author, time = AuthorId(fields.bytes("author", KEY_BYTES)), fields.integer("time", 0, TIME_MOST)
+        author = AuthorId(fields.bytes("author", KEY_BYTES))
+        time = fields.integer("time", 0, TIME_MOST)
         boxes = fields.bytes("keys", BOX_BYTES, _MAX_READERS * BOX_BYTES)
         salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
     except (BadEncoding, RecordError):

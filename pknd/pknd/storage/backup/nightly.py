@@ -62,7 +62,8 @@ class NightlyBackups:
 
     async def _back_up_if_due(self) -> DomainError | None:
         """Make a backup if one is due; return what prevented it."""
-        state, now = await self.state(), self._env.now()
+        state = await self.state()
+        now = self._env.now()
         if state is None or (state.made is not None and last_due_time(now) <= state.made <= now):
             return None
         try:

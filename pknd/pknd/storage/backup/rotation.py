@@ -56,7 +56,8 @@ def add_backup(
     # An incomplete backup displaces only other incomplete backups.
     backups = sorted(folder.glob(f"{prefix}*{INCOMPLETE_SUFFIX if report.lacking else ''}.backup"))
     with closing(open_reader(home.database)) as db:
-        author, rollback = read_author_id(home.keys), last_rollback(db)
+        author = read_author_id(home.keys)
+        rollback = last_rollback(db)
     unique_backups = [backup for backup in backups if may_hold_unique_data(backup, author, rollback, now=now)]
     complete_unique_backups = [
         backup for backup in unique_backups if not backup.stem.endswith(INCOMPLETE_SUFFIX)

@@ -181,7 +181,8 @@ def _parse_port_or_any(text: str) -> str:
 
 def _parse_public_address(text: str) -> str:
     parts = urlsplit(f"//{text.strip()}")
-    host, port = parts.hostname or "", DEFAULT_PORT if parts.port is None else parts.port
+    host = parts.hostname or ""
+    port = DEFAULT_PORT if parts.port is None else parts.port
     fits = len(host) <= _MAX_HOST_CHARS
     if (
         parts.netloc != text.strip()

@@ -255,7 +255,8 @@ class ChangeNotifier:
         Return whether it became true in time. `gather` is a delay after each change, so that a burst causes
         one test.
         """
-        wakeup, loop = self.wakeup(*topics), asyncio.get_running_loop()
+        wakeup = self.wakeup(*topics)
+        loop = asyncio.get_running_loop()
         deadline = loop.time() + seconds
         while not (answer if isinstance(answer := condition(), bool) else await answer):
             if loop.time() >= deadline:

@@ -93,7 +93,8 @@ def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
     """Save a draft's row, append encoded messages, and return its number. Number 0 creates a new draft."""
-    number, values = row.number, (row.status, row.time, write_clock(row.clock), write_clock(row.own_clock))
+    number = row.number
+    values = (row.status, row.time, write_clock(row.clock), write_clock(row.own_clock))
     if not number:
         [number] = db.execute(
             "INSERT INTO live_draft (standing, time, clock, own, item, versions, published)"

@@ -42,7 +42,8 @@ class StoreReplaced(StoreDamaged):
     """Another program has replaced or deleted a file of the open database. A write would be lost."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.problem = path, f"another program has replaced or deleted {path}"
+        self.path = path
+        self.problem = f"another program has replaced or deleted {path}"
         DomainError.__init__(
             self,
             ErrorCode.STORE_DAMAGED,

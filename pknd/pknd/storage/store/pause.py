@@ -14,7 +14,10 @@ from dataclasses import asdict, replace
 from pkn_protocol.values import value_class
 from pknd.storage.store.settings import ROLLBACK
 
-RESTORE, REPAIR, RECOVERY, COPY = "restore", "repair", "recovery", "copy"
+RESTORE = "restore"
+REPAIR = "repair"
+RECOVERY = "recovery"
+COPY = "copy"
 
 
 @value_class

@@ -82,7 +82,8 @@ class DraftFile:
 
 def encode_base(base: DraftBase) -> str:
     """Encode a draft's base as JSON."""
-    versions, content = list(map(cid_text, base.versions)), base.content and asdict(base.content)
+    versions = list(map(cid_text, base.versions))
+    content = base.content and asdict(base.content)
     return _to_json(
         {"item": cid_text(base.item), "versions": versions, "level": base.level, "content": content}
     )

@@ -25,7 +25,8 @@ from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, IngestResult
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
-_BATCH_BYTES, _BATCH_SECTIONS = 8 * 1024 * 1024, 1000
+_BATCH_BYTES = 8 * 1024 * 1024
+_BATCH_SECTIONS = 1000
 _HEAD_BYTES = 64
 _INVALID_REASON = "no valid record"
 _BAD_DIGEST_REASON = "a block with another digest than its name says"
@@ -73,19 +74,26 @@ class BundleImport:
         """
         contents = AwaitedContents(self._env)
         refused: Counter[str] = Counter()
-        packer, new, known, complete, left_out = self._env.keys.author, 0, 0, 0, 0
+        packer = self._env.keys.author
+        new = 0
+        known = 0
+        complete = 0
+        left_out = 0
         file = await asyncio.to_thread(path.open, "rb")
         try:
             size = (await asyncio.to_thread(path.stat)).st_size
             reader, damage = await asyncio.to_thread(_open_archive, file.read)
             sections = iter(()) if reader is None else reader.sections()
-            is_first, is_last = True, reader is None
+            is_first = True
+            is_last = reader is None
             while reader is not None and not is_last:
                 batch = await asyncio.to_thread(_read_batch, sections)
-                damage, is_last = batch.damage, batch.is_last
+                damage = batch.damage
+                is_last = batch.is_last
                 refused[_BAD_DIGEST_REASON] += batch.bad_digests
                 if is_first:
-                    packer, is_first = _find_packer(batch.records, reader.roots) or packer, False
+                    packer = _find_packer(batch.records, reader.roots) or packer
+                    is_first = False
                 if batch.records:
                     for result, record_count in await self._ingest_with_retry(batch.records, packer):
                         new += len(result.added)
@@ -146,7 +154,8 @@ def _open_archive(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, s
 
 def _read_batch(sections: Iterator[Section]) -> _Batch:
     """Read some blocks and check their digests; blocking."""
-    batch, size = _Batch(), 0
+    batch = _Batch()
+    size = 0
     try:
         for _ in range(_BATCH_SECTIONS):
             section = next(sections, None)
@@ -163,7 +172,8 @@ def _read_batch(sections: Iterator[Section]) -> _Batch:
             if size >= _BATCH_BYTES:
                 break
     except BadArchive as error:
-        batch.damage, batch.is_last = f"byte {error.offset:,}: {error}", True
+        batch.damage = f"byte {error.offset:,}: {error}"
+        batch.is_last = True
     return batch
 
 

@@ -122,7 +122,8 @@ class FeedWriter:
         finally:
             await renderer.close()
         entries = [entry for entry in built_entries if entry is not None]
-        view, choice = self._people.view, selection.choice
+        view = self._people.view
+        choice = selection.choice
         author = entries[0].author if choice.author and entries else view.name(view.me)[0]
         parameters = {"tag": choice.tags, "author": choice.author or (), "q": choice.query or ()}
         filters = urlencode(parameters, doseq=True)

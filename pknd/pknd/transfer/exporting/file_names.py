@@ -36,7 +36,8 @@ def portable_name(name: str, extension: str = "") -> str:
     if not extension:
         suffix = PurePosixPath(cleaned).suffix
         if len(suffix.encode()) <= _MAX_SUFFIX_BYTES:
-            cleaned, extension = cleaned.removesuffix(suffix), suffix
+            cleaned = cleaned.removesuffix(suffix)
+            extension = suffix
     if _RESERVED_NAME.match(cleaned + extension):
         cleaned = f"_{cleaned}"
     return (

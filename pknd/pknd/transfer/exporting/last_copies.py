@@ -55,7 +55,8 @@ class LastCopyChecker:
                 return manifest_entry
             record = current.record
             private = not self._is_site and _has_private_part(db, record)
-            version, author = cid_text(record.id), did_key(record.author)
+            version = cid_text(record.id)
+            author = did_key(record.author)
             return replace(
                 manifest_entry, version=version, author=author, expires=record.expires, private=private
             )

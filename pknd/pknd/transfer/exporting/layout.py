@@ -182,7 +182,9 @@ def build_layout(
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = outermost_folders(import_roots(db))
-    allocator, exported_items, preferred_paths = PathAllocator(), [], {}
+    allocator = PathAllocator()
+    exported_items = []
+    preferred_paths = {}
     in_tree: set[Cid] = set()
     for version in items:
         exported_items.append(exported := describe_item(db, version, sources.get(version.record.item_id)))
@@ -228,7 +230,8 @@ def describe_item(
     db: sqlite3.Connection, version: StoredRecord, source: Source | None = None
 ) -> ExportedItem:
     """Describe an item's version for the export. The path is not set yet."""
-    record, item = version.record, version.record.body
+    record = version.record
+    item = version.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
     state = state_of(db, record.item_id)
@@ -240,7 +243,8 @@ def describe_item(
     exported.tags, exported.is_single_version = wording.tags, state.text_merge == wording_of(record)
     exported.rank = state.position.rank
     if item.payload is not None:
-        exported.media_type, exported.size = item.payload.type, item.payload.size
+        exported.media_type = item.payload.type
+        exported.size = item.payload.size
     if source is None:
         return exported
     aliases = tuple(

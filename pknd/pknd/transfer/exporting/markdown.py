@@ -77,7 +77,8 @@ class MarkdownExport:
         Raises:
             DomainError: the folder cannot be written, or a filter names nothing.
         """
-        store, view = self._env.store, self._people.view
+        store = self._env.store
+        view = self._people.view
         folder = await asyncio.to_thread(ExportFolder, Path(request.path), LastCopyChecker(self._env, view))
         if folder.has_generated_file(SEARCH_INDEX_FILE):
             problem = f"{request.path} holds a site, whose visitors would get your private notes"
@@ -130,11 +131,9 @@ class MarkdownExport:
         exported: ExportedItem,
         version: StoredRecord,
     ) -> None:
-        store, item, version_warning = (
-            self._env.store,
-            body_of(version.record),
-            fetcher.version_warnings.get(exported.row, ""),
-        )
+        store = self._env.store
+        item = body_of(version.record)
+        version_warning = fetcher.version_warnings.get(exported.row, "")
         if has_front_matter(exported):
             data = store.read_blocking(
                 partial(
@@ -191,7 +190,8 @@ class MarkdownExport:
         version_warning: str,
     ) -> bytes:
         """Render an item's file: its front matter, its text, and the remarks on it."""
-        item, files = body_of(version.record), self._env.store.files
+        item = body_of(version.record)
+        files = self._env.store.files
         shared, merged, item_by_link, linked = read_shared_text(db, files, version)
         targets = [
             target
@@ -280,9 +280,11 @@ class SharedText(NamedTuple):
 
 
 def read_shared_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> SharedText:
-    text, records = "", [version.record]
+    text = ""
+    records = [version.record]
     if merged := merged_text(db, files, version):
-        text, records = merged.text, [version.record for version in reversed(merged.versions)]
+        text = merged.text
+        records = [version.record for version in reversed(merged.versions)]
     elif (payload := body_of(version.record).payload) is not None:
         text = read_payload(db, files, payload).decode("utf-8", "replace")
     item_by_link = {href: cid for record in records for href, cid in targets_in(db, record, text).items()}

@@ -142,7 +142,8 @@ class OwnFeeds:
         # A filter that names nothing is refused now, and not when a reader asks.
         await self._writer.select_items(choice)
         secret = urlsafe_b64encode(self._env.random_bytes(_SECRET_BYTES)).decode()
-        text, now = json.dumps(to_json(choice, defaults=False), sort_keys=True), self._env.now()
+        text = json.dumps(to_json(choice, defaults=False), sort_keys=True)
+        now = self._env.now()
         stored = await self._env.store.write(lambda db: serve_feed(db, secret, text, now=now))
         await self._env.store.pause.allow(f"feed {stored.number}")
         return _to_served_feed(stored, await self._start_site())
@@ -171,7 +172,8 @@ class OwnFeeds:
         Raises:
             DomainError: no feed has this secret.
         """
-        choice, site = await self._load_choice(secret), await self._start_site()
+        choice = await self._load_choice(secret)
+        site = await self._start_site()
         selection = await self._writer.select_items(choice)
         media_type = "application/rss+xml" if choice.podcast else "application/atom+xml"
         if selection.etag == known_etag:

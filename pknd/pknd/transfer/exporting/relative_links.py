@@ -48,7 +48,9 @@ def with_relative_links(
     if not targets:
         return text, ()
     by_item = {target.item: target for target in targets}
-    parts, position, linked_items = [], 0, set[Cid]()
+    parts = []
+    position = 0
+    linked_items = set[Cid]()
     for link in find_links(text):
         item = item_id_in_link(link.target) or item_by_link.get(link.target)
         found = None if item is None else by_item.get(item)
@@ -84,7 +86,8 @@ def _resolves_as_path(link: FoundLink, path: str, target: str) -> bool:
 
 def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple[int, int, str]:
     """Return the start and end of the text to replace for a link, and its replacement."""
-    begin, end = link.begin, link.end
+    begin = link.begin
+    end = link.end
     _, hash_mark, fragment = link.target.partition("#")
     if link.form is LinkForm.WIKI:
         # In a table the bar is escaped.
@@ -100,7 +103,8 @@ def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple
         )
     if link.form is LinkForm.ID:
         if text[begin - 1 : begin] == "<" and text[end : end + 1] == ">":
-            begin, end = begin - 1, end + 1
+            begin = begin - 1
+            end = end + 1
         label = title.replace("\\", "\\\\").replace("[", "\\[").replace("]", "\\]")
         return begin, end, f"[{label}]({address})"
     url = f"{address}{hash_mark}{fragment}"

@@ -44,7 +44,9 @@ class TeamExport:
     """One export of a team. Each requested section is an export of its own, in a subfolder."""
 
     def __init__(self, env: Environment, view: PeopleView, contents: ContentReader) -> None:
-        self._env, self._view, self._contents = env, view, contents
+        self._env = env
+        self._view = view
+        self._contents = contents
         self._layout = ExportLayout(())
         self._team_layouts: dict[Cid, TeamLayout] = {}
 
@@ -90,7 +92,8 @@ class TeamExport:
     def _build_layouts(
         self, team: AnyCircle, sections: Sequence[AnyCircle], db: sqlite3.Connection
     ) -> list[TeamLayout]:
-        allocator, now = PathAllocator(), self._env.now()
+        allocator = PathAllocator()
+        now = self._env.now()
         layouts = [TeamLayout(db, self._env.store.files, team, "", allocator, self._view, now)]
         for section in sections:
             section_folder = allocator.allocate(portable_name(f"Section {section.name}"))
@@ -118,11 +121,9 @@ class TeamExport:
     def _write_item(
         self, folder: ExportFolder, fetcher: ContentFetcher, exported: ExportedItem, version: StoredRecord
     ) -> None:
-        store, file, payload = (
-            self._env.store,
-            self._team_layouts[exported.item].files[exported.item],
-            body_of(version.record).payload,
-        )
+        store = self._env.store
+        file = self._team_layouts[exported.item].files[exported.item]
+        payload = body_of(version.record).payload
         write = partial(
             folder.write, exported.path, exported.item, time=exported.time, version=version.record.id
         )

@@ -63,10 +63,14 @@ class TeamLayout:
         view: PeopleView,
         now: int,
     ) -> None:
-        self.prefix, self._blocks = prefix, blocks
+        self.prefix = prefix
+        self._blocks = blocks
         self.items: dict[Cid, ExportedItem] = {}
         self.files: dict[Cid, TeamFile] = {}
-        self._db, self._team, self._view, self._now = db, team, view, now
+        self._db = db
+        self._team = team
+        self._view = view
+        self._now = now
         self._tree = whole_tree_reader(db, team.id, view.me, now)
         self._folders: dict[str, TeamFolder] = {}
         allocator.allocate(prefix + INDEX_NAME)
@@ -85,8 +89,11 @@ class TeamLayout:
         )
 
     def _add_item(self, version: StoredRecord, allocator: PathAllocator) -> None:
-        exported, record, body = describe_item(self._db, version), version.record, body_of(version.record)
-        place, name = place_of(self._db, exported.item), file_name(exported)
+        exported = describe_item(self._db, version)
+        record = version.record
+        body = body_of(version.record)
+        place = place_of(self._db, exported.item)
+        name = file_name(exported)
         is_attached = place is not None and place.is_attached
         if is_attached and name == _TOC_FILE_NAME:
             return  # The tree has replaced it since its import.
@@ -153,10 +160,8 @@ class TeamLayout:
         """Yield the table of contents below a folder, and record folder settings and front pages."""
         for child in self._tree.children(folder):
             if isinstance(child, Folder):
-                setting, front = (
-                    folder_setting_of(self._db, self._team.id, child.path),
-                    self._tree.front_page(child.path),
-                )
+                setting = folder_setting_of(self._db, self._team.id, child.path)
+                front = self._tree.front_page(child.path)
                 self._folders[child.path] = TeamFolder(setting.title, setting.rank)
                 yield self._format_outline_line(
                     indent, child.title or child.name, front.item if front else None

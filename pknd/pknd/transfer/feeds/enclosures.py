@@ -99,7 +99,8 @@ class EnclosureDownloader:
         yield result
 
     def _progress(self, plan: _DownloadPlan) -> Progress:
-        file, declared_size = self._partial_file, plan.enclosure.size if plan.enclosure else 0
+        file = self._partial_file
+        declared_size = plan.enclosure.size if plan.enclosure else 0
         received = file.received if file else 0
         return Progress(
             received, max(file.version.size if file and file.version else declared_size, received)
@@ -152,7 +153,8 @@ class EnclosureDownloader:
         """Download into `file`, resuming after failures. Return the media type that the server states."""
         tries = 0
         while True:
-            received_before, tries = file.received, tries + 1
+            received_before = file.received
+            tries = tries + 1
             try:
                 response = await self._client.fetch(
                     url, limits=_ENCLOSURE_LIMITS, found_in=plan.found_in, sink=file, login=plan.feed_url
@@ -209,15 +211,18 @@ def _file_name(enclosure: StoredEnclosure) -> str:
 def _plan_download(
     db: sqlite3.Connection, request: DownloadRequest, intranet: tuple[str, ...]
 ) -> _DownloadPlan:
-    entry, number = find_item(db, request.item).record, request.number
-    title, enclosures = body_of(entry).title, enclosures_of(db, entry.item_id)
+    entry = find_item(db, request.item).record
+    number = request.number
+    title = body_of(entry).title
+    enclosures = enclosures_of(db, entry.item_id)
     if not (request.transcript or 1 <= number <= len(enclosures)):
         raise DomainError(
             ErrorCode.CONFLICT,
             f'"{title}" has no recording' + (f" number {number}" if enclosures else ""),
             f"give a number up to {len(enclosures)}" if enclosures else "name an entry of a podcast",
         )
-    feed_info, downloads = feed_of(db, entry.item_id), downloads_of(db, entry)
+    feed_info = feed_of(db, entry.item_id)
+    downloads = downloads_of(db, entry)
     feed = None if feed_info is None else feed_by_number(db, feed_info[0])
     # A feed of the internet must not send the daemon into the user's network.
     place = (
@@ -225,11 +230,13 @@ def _plan_download(
         if feed is None
         else scope_of_host(parse_web_address(feed.url).host or "", intranet)
     )
-    enclosure, existing_download = None if request.transcript else enclosures[number - 1], None
+    enclosure = None if request.transcript else enclosures[number - 1]
+    existing_download = None
     if enclosure is not None:
         # The feed may have changed the entry's title since.
         suffix = "" if len(enclosures) == 1 else f" ({number})"
-        title, name = title + suffix, _file_name(enclosure)
+        title = title + suffix
+        name = _file_name(enclosure)
         files = ((download.record, body_of(download.record)) for download in downloads)
         files = (
             (file, item)

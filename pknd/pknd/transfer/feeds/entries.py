@@ -102,7 +102,8 @@ def plan_entries(
     ]
     old_entries = set(facts.entries[MAX_ENTRIES:] if stored_entries else ()).difference(never_imported)
     for guid, (listed_entry, previous) in listed.items():
-        address, digest = listed_entry.address, listed_entry.digest
+        address = listed_entry.address
+        digest = listed_entry.digest
         duplicate = by_address.get(address or b"")
         if previous is None and duplicate is not None and duplicate.feed != feed.number:
             duplicates.append(

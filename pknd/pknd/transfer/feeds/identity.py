@@ -58,11 +58,9 @@ def list_distinct_entries(
         fallback_id = f"{entry.title}\n{entry.time}\n{entry.text}"
         detail = entry.url if has_unique_url else f"{entry.title or entry.text}\n{entry.time}\n{recording}"
         address = digest_of(entry.url) if has_unique_url else None
-        guid, fallback_key, parsed = (
-            digest_of(name or fallback_id),
-            digest_of(f"{name}\n{detail}"),
-            parse_content(entry),
-        )
+        guid = digest_of(name or fallback_id)
+        fallback_key = digest_of(f"{name}\n{detail}")
+        parsed = parse_content(entry)
         digest = digest_of(repr((replace(entry, id=""), parsed.tags)))
         listed.append(ListedEntry(entry, parsed, guid, fallback_key, address, digest))
     return listed
@@ -148,7 +146,8 @@ def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | 
 
 def is_unchanged(db: sqlite3.Connection, listed: ListedEntry, previous: StoredEntry) -> bool:
     """Tell whether an entry's stored item still has the entry's title, URL, tags, date and text."""
-    stored, parsed = get_record(db, previous.record), listed.parsed
+    stored = get_record(db, previous.record)
+    parsed = listed.parsed
     if stored is None or not isinstance(item := stored.record.body, Item):
         return False
     fields = (item.title, item.url, item.tags, stored.record.dated)
@@ -163,7 +162,8 @@ def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | 
     if record is None or not isinstance(item := record.body, Item):
         # The user has retracted it, and it must not come again.
         return listed.digest == previous.digest
-    time, same_title = listed.entry.time, _has_title(item, listed)
+    time = listed.entry.time
+    same_title = _has_title(item, listed)
     if same_address:
         return (
             same_title + (time is not None and time == record.dated) + has_content(record, listed.parsed) >= 2

@@ -28,7 +28,9 @@ class PartialFile:
 
     def __init__(self, path: Path, check_room: Callable[[int], None]) -> None:
         """Open `path`, and resume an earlier download into it if there is one. Blocking."""
-        self.path, self._checkpoint_path, self._check_room = path, path.with_name("version"), check_room
+        self.path = path
+        self._checkpoint_path = path.with_name("version")
+        self._check_room = check_room
         self.received = 0
         self.version: BodyVersion | None = None
         path.parent.parent.mkdir(mode=0o700, exist_ok=True)
@@ -42,7 +44,8 @@ class PartialFile:
         with suppress(FileNotFoundError, ValueError):
             match json.loads(self._checkpoint_path.read_bytes()):
                 case [str(validator), int(size), int(received)] if 0 < received <= path.stat().st_size:
-                    self.version, self.received = BodyVersion(validator, size), received
+                    self.version = BodyVersion(validator, size)
+                    self.received = received
         self._file = path.open("ab")
         self._file.truncate(self.received)
         self._checkpointed_bytes = self.received
@@ -51,7 +54,9 @@ class PartialFile:
     async def restart(self, version: BodyVersion | None) -> None:
         await asyncio.to_thread(self._checkpoint_path.unlink, missing_ok=True)
         await asyncio.to_thread(self._file.truncate, 0)
-        self.version, self.received, self._checkpointed_bytes = version, 0, 0
+        self.version = version
+        self.received = 0
+        self._checkpointed_bytes = 0
 
     async def write(self, part: bytes) -> None:
         await asyncio.to_thread(self._write, part)

@@ -180,7 +180,8 @@ class FeedRefresher:
 
     async def store_entries(self, feed: StoredFeed, facts: FeedFacts) -> EntriesPlan:
         """Write the entries of a feed that are new or have changed."""
-        now, retention_ms = self._env.now(), self._retention_ms
+        now = self._env.now()
+        retention_ms = self._retention_ms
         plan = await self._env.store.read(
             lambda db: plan_entries(db, feed, facts, now=now, retention_ms=retention_ms)
         )
@@ -203,7 +204,8 @@ class FeedRefresher:
         return result
 
     async def _fetch_and_store(self, feed: StoredFeed) -> RefreshResult:
-        now, retention_ms = self._env.now(), self._retention_ms
+        now = self._env.now()
+        retention_ms = self._retention_ms
         notice = None if feed.failures else feed.problem
         is_move_due = notice and (feed.looked or 0) // _MOVE_RETRY_MS != now // _MOVE_RETRY_MS
         if is_move_due or await self._env.store.read(
@@ -242,9 +244,11 @@ class FeedRefresher:
         )
 
     def _failure_result(self, feed: StoredFeed, error: DomainError) -> RefreshResult:
-        status, retry_after = None, None
+        status = None
+        retry_after = None
         if isinstance(error, FetchError):
-            status, retry_after = error.status, error.retry_after
+            status = error.status
+            retry_after = error.retry_after
         problem = "the site has ended this feed" if status == 410 else error.message
         log.event("feeds.failed", LogLevel.INFO, feed=feed.number, error=problem)
         if feed.problem and not feed.failures:
@@ -344,7 +348,8 @@ def _without_secrets(url: str) -> str:
 
 def _loses_access(old: str, new: str) -> bool:
     """Tell whether a new URL lacks the old one's login or a query token, whatever episodes it lists."""
-    before, after = parse_web_address(old), parse_web_address(new)
+    before = parse_web_address(old)
+    after = parse_web_address(new)
     values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
     tokens = (before.user, before.password, *values)
     new_parts = (after.user, after.password, *chain(*after.query.items()), *after.parts)

@@ -62,10 +62,12 @@ def _draft_unchanged_version(
     db: sqlite3.Connection, store: Store, item: Cid, people: PeopleView
 ) -> UnsignedVersion | None:
     """Draft an unchanged version of an expiring item. Only a machine that has its content does so."""
-    state, current = state_of(db, item), current_version(db, item)
+    state = state_of(db, item)
+    current = current_version(db, item)
     if current is None or current.record.expires is None or state.is_trashed:
         return None
-    record, body = current.record, body_of(current.record)
+    record = current.record
+    body = body_of(current.record)
     if body.payload is not None and not is_complete(db, current.rowid):
         return None
     parsed = replace(load_content(store, current, people), excerpt=body.excerpt, lang=body.lang)

@@ -43,7 +43,8 @@ def schedule_after_failure(
     failures = feed.failures + 1
     interval_ms = feed.every or default_interval_ms
     if failures < FAILURE_THRESHOLD:
-        wait_ms, min_wait_ms = min(interval_ms, MIN_INTERVAL_MS * 2 ** (failures - 1)), 0
+        wait_ms = min(interval_ms, MIN_INTERVAL_MS * 2 ** (failures - 1))
+        min_wait_ms = 0
     else:
         min_wait_ms = HOUR_MS
         wait_ms = min(

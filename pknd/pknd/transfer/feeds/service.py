@@ -160,10 +160,8 @@ class FeedService:
         return await self._env.store.read(read_entries)
 
     async def mark_seen(self, request: SeenEntries) -> Feeds:
-        rows, item_ids = (
-            await self._env.store.read(lambda db: self._entry_rows(db, request.feed)),
-            request.items,
-        )
+        rows = await self._env.store.read(lambda db: self._entry_rows(db, request.feed))
+        item_ids = request.items
         items = [
             item
             for _, item, is_unread in rows
@@ -266,7 +264,8 @@ class FeedService:
     async def _add_from_opml(self, path: Path, tags: tuple[str, ...], interval_ms: int | None) -> AddedFeeds:
         listed_feeds = await asyncio.to_thread(self._read_opml, path)
         now = self._env.now()
-        usable, refused = [], []
+        usable = []
+        refused = []
         for listed_feed in listed_feeds:
             try:
                 parse_web_address(listed_feed.url)

@@ -30,7 +30,8 @@ def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> se
     candidates = {
         path for path in files if not is_note(path) or path.lower().endswith(_ATTACHABLE_TEXT_SUFFIXES)
     }
-    notes, attachments = list(filter(is_note, waiting)), set[str]()
+    notes = list(filter(is_note, waiting))
+    attachments = set[str]()
     while notes and candidates:
         text = _read_lowercase(note := notes.pop())
         referenced = {

@@ -48,7 +48,8 @@ class FolderWatcher:
         # With one watch for each folder, the folders that imports skip are not watched.
         is_recursive = system.has_recursive_watches
         paths = [root] if is_recursive else [folder for folder in sorted(folders) if is_utf8_path(folder)]
-        self._root, self._root_identity = root, _folder_identity(root) if is_recursive else None
+        self._root = root
+        self._root_identity = _folder_identity(root) if is_recursive else None
         self._notify = RustNotify(paths, False, False, 0, is_recursive, False)
         self._on_change = on_change
         self._paths = frozenset(paths)

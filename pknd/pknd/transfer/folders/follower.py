@@ -93,8 +93,10 @@ class FolderFollower:
 
     def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
         self.folder = folder
-        self.state, self.state_note = STARTING, ""
-        self.away_since, self.is_moved = 0, False
+        self.state = STARTING
+        self.state_note = ""
+        self.away_since = 0
+        self.is_moved = False
         self.missing = MissingFiles()
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_NOTES)
@@ -266,12 +268,16 @@ class FolderFollower:
         return (await self._import(request, selection)).files
 
     async def _wait_while_paused(self) -> None:
-        pause, pause_key = self._env.store.pause, f"folder {self.folder.path}"
+        pause = self._env.store.pause
+        pause_key = f"folder {self.folder.path}"
         if pause.is_blocked(pause_key):
             self._watch(frozenset())
-            self.state, self.state_note = PAUSED, "it waits for your review"
+            self.state = PAUSED
+            self.state_note = "it waits for your review"
             await pause.wait(pause_key)
-            self.state, self.state_note, self._is_dirty = STARTING, "", True
+            self.state = STARTING
+            self.state_note = ""
+            self._is_dirty = True
 
     async def _scan_and_publish(self) -> None:
         """If a scan is due, scan and publish the settled files. Otherwise recheck the waiting files."""
@@ -298,7 +304,8 @@ class FolderFollower:
             # Other files may have waited for these.
             self.retry_failed()
             self._known_stamps -= self._early_note_stamps
-            self._early_note_stamps, self._is_dirty = set(), True
+            self._early_note_stamps = set()
+            self._is_dirty = True
         if problems - self._problem_paths:
             self._last_new_problem_at = self._env.monotonic()
         self._problem_paths = problems
@@ -328,7 +335,8 @@ class FolderFollower:
 
     async def _scan_folder(self, now: float) -> None:
         self._is_dirty = False
-        first_event_at, self._first_event_at = self._first_event_at if self.state == WATCHED else None, None
+        first_event_at = self._first_event_at if self.state == WATCHED else None
+        self._first_event_at = None
         is_denied = await run_in_own_thread(partial(_is_denied, self.folder.path))
         run_scan = partial(
             scan_folder,
@@ -346,7 +354,8 @@ class FolderFollower:
         await self._left_out_recorder.record_skipped(
             scan_result.skipped_files, has_events=self.state != SCANNED
         )
-        self._last_scan, self.skipped_files = scan_result, scan_result.skipped_files
+        self._last_scan = scan_result
+        self.skipped_files = scan_result.skipped_files
         self._kept_back_files = {
             path: file for path, file in self._kept_back_files.items() if path in scan_result.changed
         }
@@ -524,7 +533,8 @@ class FolderFollower:
         if self.state != AWAY:
             self.away_since = self._env.now()
             log.event("folder.away", path=self.folder.path)
-        self.state, self.state_note = AWAY, reason
+        self.state = AWAY
+        self.state_note = reason
         self._debouncer.update({}, 0.0)
         self._left_out_recorder.stop_watching()
         self._watch(frozenset())
@@ -533,7 +543,8 @@ class FolderFollower:
         """Watch these folders instead of the previous ones. Blocking."""
         if self._watcher is not None:
             self._watcher.close()
-        self._watcher, self._watched_folders = None, folders
+        self._watcher = None
+        self._watched_folders = folders
         if not folders:
             return
         volume_kind = system.remote_volume_type(self.folder.path)
@@ -550,7 +561,8 @@ class FolderFollower:
             )
             if self.state != SCANNED:
                 log.event("folder.not_watched", LogLevel.WARNING, path=self.folder.path, error=str(error))
-            self.state, self.state_note = SCANNED, reason
+            self.state = SCANNED
+            self.state_note = reason
         else:
             self.state = WATCHED if volume_kind is None else SCANNED
             self.state_note = (

@@ -91,7 +91,8 @@ def check_missing_files(
         detected = _detect_renames(
             env, folder, paths, [path for path in new_files if path not in renamed], renamed, previous
         )
-        renamed, doubted = {**renamed, **detected.renamed}, doubted | detected.doubted
+        renamed = {**renamed, **detected.renamed}
+        doubted = doubted | detected.doubted
     elif (renamed, doubted) == (previous.renamed, previous.doubted):
         return previous
     everything = set(map(Path, scan_result.stamps)) | {file.path for file in scan_result.skipped_files}
@@ -121,7 +122,8 @@ def _detect_renames(
         source for source in sources if os.fsencode(source.path) in paths and source.path not in old_paths
     ]
     default_audience = folder.audience or folder.default_audience
-    gone, folders = {Path(file.path) for file in previous.gone_files}, {path.parent for path in new_files}
+    gone = {Path(file.path) for file in previous.gone_files}
+    folders = {path.parent for path in new_files}
     present_sources = [source for source in sources if os.fsencode(source.path) not in paths]
     present_sources.sort(
         key=lambda source: ("template" not in str(source.path).lower(), source.path.parent not in folders)

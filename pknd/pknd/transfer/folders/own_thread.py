@@ -28,7 +28,8 @@ async def run_in_own_thread(work: Callable[[], T]) -> T:
 
     def run() -> None:
         system.lower_thread_priority()
-        result, error = None, None
+        result = None
+        error = None
         try:
             result = work()
         except BaseException as raised:

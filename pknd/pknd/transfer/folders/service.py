@@ -71,15 +71,14 @@ class FollowedFolderService:
         """Follow all folders until cancelled."""
         for folder in await self._env.store.read(followed_folders):
             self._start_follower(FolderFollower(self._env, self._importer, folder))
-        people_changed, waiting = (
-            self._env.store.changes.wakeup(Topic.PEOPLE),
-            set(self._importer.people.stale_members),
-        )
+        people_changed = self._env.store.changes.wakeup(Topic.PEOPLE)
+        waiting = set(self._importer.people.stale_members)
         try:
             while True:
                 await people_changed.wait()
                 # A section takes no files while it waits for a removal.
-                waiting_before, waiting = waiting, set(self._importer.people.stale_members)
+                waiting_before = waiting
+                waiting = set(self._importer.people.stale_members)
                 for follower in self._followers.values() if waiting_before - waiting else ():
                     follower.retry_failed()
         finally:
@@ -188,7 +187,8 @@ class FollowedFolderService:
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
         """Find the items that are still shared though their files are ignored now, if not yet reported."""
-        paths, people = list(follower.newly_ignored), self._importer.people
+        paths = list(follower.newly_ignored)
+        people = self._importer.people
         return await self._env.store.read(
             partial(find_still_shared, paths=paths, people=people, only_unreported=True)
         )
@@ -207,7 +207,8 @@ class FollowedFolderService:
                 if files:
                     note = "; look for files that you deleted in pkn since, which may be listed as new"
             except DomainError as error:
-                files, note = None, f"; its files cannot be listed: {error.message}"
+                files = None
+                note = f"; its files cannot be listed: {error.message}"
             entries.append(ReviewEntry("folder", path, f"{path}, to {audience}{note}", files or ()))
         return entries
 
@@ -281,12 +282,11 @@ class FollowedFolderService:
                 await task
 
     async def _describe_folder(self, follower: FolderFollower) -> shapes.FollowedFolder:
-        folder, ignored, people = (
-            follower.folder,
-            ignored_files(follower.skipped_files),
-            self._importer.people,
-        )
-        empty_summary, gone = ImportSummary(0, 0, (), {}, ignored=ignored), follower.missing.gone_files
+        folder = follower.folder
+        ignored = ignored_files(follower.skipped_files)
+        people = self._importer.people
+        empty_summary = ImportSummary(0, 0, (), {}, ignored=ignored)
+        gone = follower.missing.gone_files
         if unreported := await self._find_unreported_items(follower):
             await self._env.store.write(partial(mark_reported, items=unreported))
             follower.reported_paths += tuple(Path(left.path) for left in unreported)

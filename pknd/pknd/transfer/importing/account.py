@@ -31,7 +31,8 @@ def build_import_report(
 
     `plans` has the files that are items now, or that would be if this were no dry run.
     """
-    link_counts, page_count = Counter[tuple[bool, bool]](), 0
+    link_counts = Counter[tuple[bool, bool]]()
+    page_count = 0
     titles_for = cache(
         lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True)
     )

@@ -105,7 +105,8 @@ def _split_into_chunks(wordings: Sequence[AnalysisInput]) -> Iterator[list[Analy
         chars += len(wording.text or "")
         if len(chunk) >= _CHUNK_ITEMS or chars >= _CHUNK_CHARS:
             yield chunk
-            chunk, chars = [], 0
+            chunk = []
+            chars = 0
     if chunk:
         yield chunk
 

@@ -97,7 +97,8 @@ class BatchWriter:
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files, and yield progress. A full volume stops the writing, and stored files stay."""
-        plans, progress = self._plans, self.progress
+        plans = self._plans
+        progress = self.progress
         if not plans:
             return
         batches = await asyncio.to_thread(self._split_into_batches)
@@ -149,10 +150,13 @@ class BatchWriter:
 
     def _draft_batch(self, batch: Sequence[int]) -> _DraftedBatch:
         """Draft the next versions of some files, and begin their analysis; blocking."""
-        scan, store, lang = self._scan, self._env.store, self._publisher.default_lang
+        scan = self._scan
+        store = self._env.store
+        lang = self._publisher.default_lang
         parsed = {}
         for number in batch:
-            plan, path = self._plans[number], scan.path(number)
+            plan = self._plans[number]
+            path = scan.path(number)
             try:
                 content = self._publisher.with_media_details(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
@@ -180,7 +184,8 @@ class BatchWriter:
 
     def _sign_batch(self, batch: _DraftedBatch) -> dict[int, SignedDraft]:
         """Sign a batch; blocking."""
-        scan, progress = self._scan, self.progress
+        scan = self._scan
+        progress = self.progress
         signed_drafts: dict[int, SignedDraft] = {}
         for (number, (draft, notice)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
             path = self._plans[number].file.path

@@ -45,7 +45,8 @@ def read_chapters(text: str) -> Iterator[OutlineEntry]:
     visible_text = "".join(part.partition("-->")[2] for part in f"-->{text}".split("<!--"))
     for line in visible_text.expandtabs(4).splitlines():
         content = line[:_MAX_LINE_CHARS].strip()
-        depth, bullet = min(len(line) - len(line.lstrip()), _MAX_INDENT), _BULLET.match(content)
+        depth = min(len(line) - len(line.lstrip()), _MAX_INDENT)
+        bullet = _BULLET.match(content)
         content = content[bullet.end() :] if bullet else content
         if heading := _HEADING.match(content):
             # The first heading is the title of the contents themselves.

@@ -96,7 +96,9 @@ class PageConversions:
         self, files: Sequence[Path], named_paths: Container[Path], omissions: Omissions
     ) -> list[Path]:
         """Filter out a DokuWiki's old revisions and settings, and record its restricted files. Blocking."""
-        data_dir_of, access_rules, remaining = cache(find_data_folder), cache(AccessControlList), []
+        data_dir_of = cache(find_data_folder)
+        access_rules = cache(AccessControlList)
+        remaining = []
         for path in files:
             with self.deferring_read_error(path):
                 data_dir = data_dir_of(path.parent)
@@ -133,7 +135,8 @@ class PageConversions:
                         selected.append((path, syntax, was_page))
             return selected
 
-        converter, jobs = PageConverter(media), await env.store.read(select_files)
+        converter = PageConverter(media)
+        jobs = await env.store.read(select_files)
         if jobs:
             name = f"import-{env.random_bytes(8).hex()}"
             self._temp_folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)

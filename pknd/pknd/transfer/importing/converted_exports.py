@@ -169,7 +169,8 @@ class ConvertedExports:
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        parsed, location = self.conversions.capture(path), self._locate_in_export(path)
+        parsed = self.conversions.capture(path)
+        location = self._locate_in_export(path)
         is_converted = location is not None and location[0].format.is_wiki
         if not is_converted and (export := self._unconverted_export_of(path)) is not None:
             parts = self._private_parts.setdefault(export, {})

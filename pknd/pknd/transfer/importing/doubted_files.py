@@ -79,10 +79,8 @@ def _find_known_roots(
 
     def is_first_import(root: Path) -> bool:
         # After a first import, a file without an item is one that this machine is the first to see.
-        known_count, matched_count = (
-            len(source_paths_below(db, root)),
-            sum(source.path.is_relative_to(root) for source in matched_sources),
-        )
+        known_count = len(source_paths_below(db, root))
+        matched_count = sum(source.path.is_relative_to(root) for source in matched_sources)
         return (may_items_arrive and not known_count) or (
             has_shared_retractions and matched_count > 0 and matched_count >= known_count
         )

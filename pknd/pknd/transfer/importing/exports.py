@@ -66,7 +66,8 @@ class ExportConverter:
             request.audience,
             *request.former_addresses,
         )
-        is_cached, loop = False, asyncio.get_running_loop()
+        is_cached = False
+        loop = asyncio.get_running_loop()
         if self._cached is not None and self._cached.cache_key == converted.cache_key:
             is_cached = True
             converted.exports += self._cached.exports
@@ -156,7 +157,8 @@ class ExportConverter:
             and not converted.unreadable_paths
             and not any(export.is_unpacked for export in converted.exports)
         ):
-            obsolete, self._cached = self._cached or ConvertedExports(), converted
+            obsolete = self._cached or ConvertedExports()
+            self._cached = converted
             asyncio.get_running_loop().call_later(DRY_RUN_CACHE_SECONDS, self._expire_cache, converted)
         # The caller may have been cancelled by now.
         await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))

@@ -111,7 +111,11 @@ class FolderPlanner:
     def __init__(
         self, db: sqlite3.Connection, scan: ImportScan, request: ImportRequest, people: PeopleView, now: int
     ) -> None:
-        self._db, self._scan, self._request, self._people, self._now = db, scan, request, people, now
+        self._db = db
+        self._scan = scan
+        self._request = request
+        self._people = people
+        self._now = now
         self._requested_folder = checked_optional_folder(request.folder)
         self._exports = {export.output.folder: export for export in scan.converted.exports}
         self._named_folders = {path for path in map(Path, request.paths) if path.is_dir()}
@@ -129,10 +133,8 @@ class FolderPlanner:
                 _outermost_root(key[0], self._named_folders) if plan.current_id is None else None
             )
             groups_by_root.setdefault(root, {}).setdefault(key, {})[number] = plan
-        audience, shares_names = (
-            self._scan.requested_audience or self._scan.default_audience,
-            self._request.folder_names,
-        )
+        audience = self._scan.requested_audience or self._scan.default_audience
+        shares_names = self._request.folder_names
         for path in self._named_folders:
             groups_by_root.setdefault(root := self._root_for(path, audience), {})
             stored_root = self._stored_root(path)
@@ -152,7 +154,8 @@ class FolderPlanner:
 
     def _plan_root(self, root: Path | None, groups: _PlanGroups) -> None:
         destination = self._requested_folder if root is None else self._choose_destination(root, groups)
-        export, shares_names = self._exports.get(root) if root else None, self._request.folder_names
+        export = self._exports.get(root) if root else None
+        shares_names = self._request.folder_names
         for (folder, audience), group in groups.items():
             declined = self._declined_folders(folder if export is None else export.file)
             is_declined = shares_names is False or bool(
@@ -237,7 +240,8 @@ class FolderPlanner:
         if export is not None and export.format.entry_noun == "bookmark":
             return self._requested_folder
         root_path = root if export is None else export.file
-        stored_root, shares_names = self._stored_root(root_path), self._request.folder_names
+        stored_root = self._stored_root(root_path)
+        shares_names = self._request.folder_names
         if stored_root is not None and (root_path not in self._named_roots or self._scan.keeps_audience):
             return stored_root.destination
         # A wiki's folders are named after pages, and a newer export may have moved all of those.
@@ -321,7 +325,8 @@ class FolderPlanner:
         flat_folder: str | None = None,
     ) -> None:
         """Plan the files of one folder. `flat_folder` is where they went while its name was not shared."""
-        folder_plan, owners_by_name = self._folder_plan, cache(partial(self._owners_by_name, path, audience))
+        folder_plan = self._folder_plan
+        owners_by_name = cache(partial(self._owners_by_name, path, audience))
         for number, plan in group.items():
             team_file = self._scan.team_files.by_path.get(self._scan.path(number))
             if team_file is not None and team_file.folder is None:
@@ -350,7 +355,8 @@ class FolderPlanner:
         flat_folder: str | None,
     ) -> bool:
         """Tell whether the item of an already imported file must move to `path`. A person's move stays."""
-        item, file = source.item, source.path
+        item = source.item
+        file = source.path
         current_folder = self._current_folder(item)
         if (current_folder or TOP) == path:
             return False

@@ -39,7 +39,8 @@ class FormerAddresses:
         new_addresses: Sequence[str] = (),
         audience: str | None = None,
     ) -> None:
-        self._new_addresses, self._audience = new_addresses, audience
+        self._new_addresses = new_addresses
+        self._audience = audience
         self._known_wikis = [_KnownWiki(*row) for row in (FORMER_ADDRESSES.get(db) if db else None) or ()]
         self.has_changed = False
 

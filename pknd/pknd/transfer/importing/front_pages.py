@@ -30,11 +30,14 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
 
     Call it after the import's files are stored. It does not undo a move that a person has made.
     """
-    filing, claimed_folders = FolderChanges(), set[tuple[str, str]]()
+    filing = FolderChanges()
+    claimed_folders = set[tuple[str, str]]()
     for name, state in _pages_beside_folders(db, scan):
         if state.path is None or reason_not_movable(state, people):
             continue
-        tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
+        tree = state.circle or OWN_TREE
+        parent = state.path
+        rank = state.position.rank
         full_tree = whole_tree_reader(db, tree, people.me, now)
         if rank == FRONT_PAGE_RANK:
             if len(full_tree.children(parent, limit=2)) > 1:

@@ -184,7 +184,8 @@ class Importer:
                 # Earlier clients ask the user themselves, and do not send the answer.
                 request = replace(request, widen=True)
         request = await asyncio.to_thread(_with_canonical_paths, request)
-        pool, summary = AnalysisPool(), None
+        pool = AnalysisPool()
+        summary = None
         try:
             # A followed folder is never an export: its files change one by one.
             named_paths = [
@@ -255,15 +256,14 @@ class Importer:
             )
         )
         if selection is not None:
-            scan.keeps_audience, scan.renamed, scan.maybe_renamed = (
-                selection.keeps_audience,
-                selection.renamed,
-                selection.maybe_renamed,
-            )
+            scan.keeps_audience = selection.keeps_audience
+            scan.renamed = selection.renamed
+            scan.maybe_renamed = selection.maybe_renamed
         scan.is_followed = selection is not None or request.as_followed
         if not request.dry_run:
             await self._remember_left_out(left_out)
-        conversions, omissions = converted.conversions, converted.omissions
+        conversions = converted.conversions
+        omissions = converted.omissions
         files = await asyncio.to_thread(
             conversions.without_wiki_internals, files, set(named_paths), omissions
         )
@@ -291,7 +291,8 @@ class Importer:
                 # Processes start while the other files are read.
                 await asyncio.to_thread(pool.scale_for, scan.new_chars * len(files) // (offset + len(chunk)))
             yield Progress(offset + len(chunk), None, format_path(chunk[-1]))
-        kept_back_check, store = KeptBackCheck(scan, request, selection), self._env.store
+        kept_back_check = KeptBackCheck(scan, request, selection)
+        store = self._env.store
         detect_moves = partial(
             scan.detect_moved_texts, files=store.files, known_moves=selection.moves if selection else {}
         )
@@ -312,7 +313,9 @@ class Importer:
             import_plan.folder_plan,
             keep_metadata=request.keep_metadata,
         )
-        written, relinked_count, started_at = writer.progress, 0, self._env.now()
+        written = writer.progress
+        relinked_count = 0
+        started_at = self._env.now()
         replaced = await self._env.store.read(
             lambda db: find_replaced_versions(db, import_plan.to_write, people)
         )
@@ -446,7 +449,8 @@ class Importer:
         self, scan: ImportScan, request: ImportRequest, kept_back_check: KeptBackCheck
     ) -> _ImportPlan:
         """Plan all files that were read; blocking."""
-        import_plan, people = _ImportPlan(), self.people
+        import_plan = _ImportPlan()
+        people = self.people
         self._env.store.read_blocking(partial(scan.add_published, files=self._env.store.files))
         if not request.again:
             import_plan.doubted = self._env.store.read_blocking(
@@ -471,10 +475,8 @@ class Importer:
             if scanned.team_match and scanned.source and scanned.source.digest == scanned.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
             elif scanned.team_match:
-                preconditions, is_erased = (
-                    plan.preconditions + scanned.team_match.preconditions,
-                    plan.is_erased and not scanned.team_match.preconditions,
-                )
+                preconditions = plan.preconditions + scanned.team_match.preconditions
+                is_erased = plan.is_erased and not scanned.team_match.preconditions
                 plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
             # A followed folder does not turn an existing note into a page, since the user may have closed it
             # to edits.

@@ -70,7 +70,8 @@ def match_existing_items(
 
     The caller must plan the matched files again.
     """
-    result, claimed_items = ItemMatches(), set(scan.items.values())
+    result = ItemMatches()
+    claimed_items = set(scan.items.values())
     matches: list[tuple[int, Cid]] = []
     for circle, files in _group_unknown_files(scan, plans, folder_plan).items():
         matched = match_files(db, circle, files)
@@ -91,7 +92,8 @@ def match_existing_items(
             continue
         # The writer reads a bad file again, and reports it.
         with suppress(DomainError, OSError):
-            file, state = scan.files[number].file, state_of(db, item)
+            file = scan.files[number].file
+            state = state_of(db, item)
             source = link_to_existing_item(db, state, file, scan.parsed_content(number))
             if source.digest != file.digest and (legacy_content := scan.read_as_legacy(scan.path(number))):
                 source = link_to_existing_item(db, state, file, legacy_content)

@@ -140,12 +140,11 @@ def _find_candidates(by_title: dict[str, list[_EarlierNote]], note: NoteSummary)
 def _similarity(note: NoteSummary, earlier_note: _EarlierNote) -> tuple[bool, bool, float] | None:
     """Return a sort key for how well an earlier note matches, or None if it is a different note."""
     notebook = nested_tag(note.path.split("/")[:-1])
-    words, earlier_words = _word_set(note.beginning), _word_set(earlier_note.excerpt)
+    words = _word_set(note.beginning)
+    earlier_words = _word_set(earlier_note.excerpt)
     common_count = len(words & earlier_words)
-    same_title, same_notebook = (
-        _normalise_title(note.title) == earlier_note.title,
-        notebook is None or notebook in earlier_note.tags,
-    )
+    same_title = _normalise_title(note.title) == earlier_note.title
+    same_notebook = notebook is None or notebook in earlier_note.tags
     similar = 2 * common_count >= min(len(words), len(earlier_words)) and (common_count > 0 or same_title)
     if same_title + same_notebook + similar < 2:
         return None

@@ -52,7 +52,8 @@ def find_replaced_versions(
             continue
         if name_in(plan.left) is not None and plan.left not in people.circles:
             continue
-        state, file_version = state_of(db, plan.source.item), get_record(db, plan.source.record)
+        state = state_of(db, plan.source.item)
+        file_version = get_record(db, plan.source.record)
         # Only the owner's notice ends an item.
         heads = load_versions(db, state.heads) if is_own(state, people.me) else []
         if file_version is not None and [require_item_body(head).payload for head in heads] == [
@@ -141,10 +142,8 @@ def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
 def _earlier_left_items(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
     for item, path in former_items_below(db, root):
         source = source_at(db, path)
-        old_audience, new_audience = (
-            _item_audience(db, item),
-            None if source is None else _item_audience(db, source.item),
-        )
+        old_audience = _item_audience(db, item)
+        new_audience = None if source is None else _item_audience(db, source.item)
         if (
             old_audience is not None
             and new_audience is not None
@@ -171,7 +170,8 @@ def find_still_shared(
     for path in paths:
         file_source = source_at(db, path)
         for source in [file_source] if file_source is not None else sources_below(db, path):
-            old_audience, item = _item_audience(db, source.item), cid_text(source.item)
+            old_audience = _item_audience(db, source.item)
+            item = cid_text(source.item)
             if (
                 old_audience
                 and old_audience != PRIVATE

@@ -90,19 +90,15 @@ def _describe_source(
         (os.fsencode(source.path),),
     ).fetchone()
     if own_file_row is not None:
-        content, has_location = (
-            digest_of_stat(*own_file_row),
-            may_reveal_location and _has_camera_metadata(source.path),
-        )
+        content = digest_of_stat(*own_file_row)
+        has_location = may_reveal_location and _has_camera_metadata(source.path)
     else:
         try:
             data = read_payload(db, files, item.payload)
         except (LookupError, ValueError, OriginalChanged):
             return replace(source.file, content=b"")
-        content, has_location = (
-            digest_of_content(data),
-            may_reveal_location and has_camera_metadata(reader_of(data), len(data)),
-        )
+        content = digest_of_content(data)
+        has_location = may_reveal_location and has_camera_metadata(reader_of(data), len(data))
     return replace(
         source.file, content=content, digest=LOCATION_LEAK_DIGEST if has_location else source.digest
     )

@@ -85,7 +85,8 @@ async def apply_navigations(
 
     With `makes_folders`, the sections of a wiki without folders become folders.
     """
-    store, people = env.store, publisher.people
+    store = env.store
+    people = publisher.people
 
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
         return (
@@ -96,7 +97,8 @@ async def apply_navigations(
 
     def plan_summary(db: sqlite3.Connection, file: Path, version: StoredRecord) -> _OutlinePlan | None:
         key = APPLIED_CONTENTS.of(version.record.item_id)
-        new, last_applied = _read_outline(db, store.files, file, version), key.get(db)
+        new = _read_outline(db, store.files, file, version)
+        last_applied = key.get(db)
         if not new or (packed := _encode_outline(new)) == last_applied:
             return None
         if (colleagues_version := _colleagues_version(db, version, people.me, started_at)) is not None:
@@ -181,7 +183,9 @@ class _OutlinePlanner:
     ) -> None:
         """With `hides_labels`, the label of a page titles no folder in a tree that lacks the page."""
         self._hides_labels = hides_labels
-        self._db, self._people, self._now = db, people, now
+        self._db = db
+        self._people = people
+        self._now = now
         self._filing = FolderChanges()
         self._front_page = cache(self._find_front_page)
 
@@ -233,7 +237,8 @@ class _OutlinePlanner:
             if state.circle in self._people.circles or (
                 state.circle is None and state.creator == self._people.me
             ):
-                tree, folder = state.circle or OWN_TREE, state.path or TOP
+                tree = state.circle or OWN_TREE
+                folder = state.path or TOP
                 locations_by_tree.setdefault(tree, {})[state.item] = TreeLocation(
                     folder, self._front_page(tree, folder) == state.item
                 )
@@ -333,7 +338,8 @@ def _find_summary_files(db: sqlite3.Connection, roots: Sequence[Path]) -> list[t
     ).fetchall()
     summaries = []
     for path, version_id in rows:
-        file, version = Path(os.fsdecode(path)), get_record(db, version_id)
+        file = Path(os.fsdecode(path))
+        version = get_record(db, version_id)
         is_summary = (
             version and isinstance(version.record.body, Item) and version.record.body.name == _SUMMARY_FILE
         )

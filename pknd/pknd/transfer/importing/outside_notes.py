@@ -60,7 +60,8 @@ def find_published_embeds(
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue
-        parsed, audience = _read_as_published(db, files, note, errors), audience_of_source(db, note)
+        parsed = _read_as_published(db, files, note, errors)
+        audience = audience_of_source(db, note)
         if parsed is None or audience is None:
             continue
         for hrefs, link_audience in (

@@ -120,7 +120,8 @@ def split_into_batches(scan: ImportScan, numbers: Sequence[int]) -> Iterator[Seq
         file_size = scan.files[number].size
         if batch and (len(batch) >= _BATCH_FILES or size + file_size > _BATCH_BYTES):
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(number)
         size += file_size
     if batch:

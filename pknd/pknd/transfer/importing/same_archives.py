@@ -42,7 +42,8 @@ def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExpor
     for export in exports:
         if export.output.key_namespace is None:
             continue
-        keys, family = export.output.keys, make_import_key(export.output.key_namespace)[:_HASH_CHARS]
+        keys = export.output.keys
+        family = make_import_key(export.output.key_namespace)[:_HASH_CHARS]
         entry_keys, folder_prefix = (
             set(keys.values()),
             f"{family}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}",
@@ -83,7 +84,8 @@ class _ArchiveMatcher:
     """Comparison of one export's notes with those of earlier imported archives."""
 
     def __init__(self, db: sqlite3.Connection, export: ConvertedExport) -> None:
-        self._db, self._export = db, export
+        self._db = db
+        self._export = export
         self._notes = {
             key: path for path, key in export.output.keys.items() if path.lower().endswith(_PAGE_SUFFIXES)
         }

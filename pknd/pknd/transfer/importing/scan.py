@@ -346,10 +346,8 @@ class ImportScan:
                 self.converted.omissions.add(kind, name or path.name)
             old_audience = None if source is None else audience_of_source(db, source)
             if source is None and parsed.audience is None and stable_path in self.maybe_renamed:
-                scanned.rules, old_audience = (
-                    replace(scanned.rules, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED),
-                    PRIVATE,
-                )
+                scanned.rules = replace(scanned.rules, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED)
+                old_audience = PRIVATE
             if hidden_hrefs := private_hrefs(parsed, old_audience):
                 self._hidden_hrefs[number] = hidden_hrefs
             if source is not None:
@@ -482,7 +480,8 @@ class ImportScan:
         self._narrow_attachments()
         for file in attachments:
             unlimited = replace(file.rules, embedding_audiences=None)
-            audience, path = unlimited.decide(file.old_audience)[0], self.path(file.number)
+            audience = unlimited.decide(file.old_audience)[0]
+            path = self.path(file.number)
             if audience == file.rules.decide(file.old_audience)[0]:
                 # The assumed note alone must not turn the file into an attachment.
                 file.rules = file.rules if file.number in self.linked else unlimited
@@ -580,7 +579,8 @@ class ImportScan:
                     )
                 )
                 if audiences != scanned.rules.embedding_audiences:
-                    scanned.rules, changed = replace(scanned.rules, embedding_audiences=audiences), True
+                    scanned.rules = replace(scanned.rules, embedding_audiences=audiences)
+                    changed = True
 
     def _unattached_documents(self, embedded: Iterable[int]) -> list[int]:
         """Select the converted documents that only link to each other, as the pages of a site do."""
@@ -604,7 +604,8 @@ class ImportScan:
 
     def path(self, number: int) -> Path:
         """Return the path at which a file is read. An entry of an export is identified by another path."""
-        path, scanned = self.name_index.paths[number], self.files.get(number)
+        path = self.name_index.paths[number]
+        scanned = self.files.get(number)
         return scanned.file.path if scanned is not None and str(scanned.file.path) == path else Path(path)
 
     def _embedding_audience(self, number: int, attachment: ScannedFile) -> str:
@@ -623,7 +624,8 @@ class ImportScan:
         """
         if (cached := self.content_cache.take(number)) is not None:
             return cached
-        scanned, path = self.files[number], self.path(number)
+        scanned = self.files[number]
+        path = self.path(number)
         if number in self._reread_errors:
             raise self._reread_errors[number]
         try:

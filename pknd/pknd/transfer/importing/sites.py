@@ -152,7 +152,8 @@ class SiteFinder:
                 self._with_navigation[site] = None
         page = translate_page(parsed, path, site, self._labels(site).get(path, ""))
         if self.as_pages and site.excludes(path) and path not in self._named_files:
-            omissions, reason = (*page.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
+            omissions = (*page.omissions, (_UNPUBLISHED, ""))
+            reason = "the site's settings exclude it"
             page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
         return parsed if page == parsed or read_front_matter(read_site_file(path)).is_exported else page
@@ -201,7 +202,8 @@ class SiteFinder:
         for site in self._with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in list_folder_names(site.docs_folder) or site.layout.navigation_file:
-                entries, stable_path = self._navigation(site), site.docs_folder
+                entries = self._navigation(site)
+                stable_path = site.docs_folder
                 if site.root in self._converted.folders:
                     stable_path = self._converted.stable_path(
                         next((entry.page for entry in entries if entry.page), stable_path)

@@ -84,7 +84,8 @@ class TeamFiles:
 
     def capture(self, path: Path) -> ParsedContent:
         """Parse a team export's file. It stays private if the user has marked it so since. Blocking."""
-        parsed, fields = capture_file(path, honour_private_folders=False), self.by_path[path].fields
+        parsed = capture_file(path, honour_private_folders=False)
+        fields = self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
             warnings = tuple(
                 warning for warning in parsed.warnings if not warning.startswith(parsed.audience_reason)
@@ -107,7 +108,8 @@ class TeamFiles:
         elif parsed.media_type != "text/markdown" or not parsed.stated_title:
             parsed = with_exported_fields(parsed, fields)
         if path in self._private:
-            reason, omissions = "it is from a team's export", ((_NO_TEAM_CHOSEN, ""),)
+            reason = "it is from a team's export"
+            omissions = ((_NO_TEAM_CHOSEN, ""),)
             parsed = replace(
                 parsed, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
             )

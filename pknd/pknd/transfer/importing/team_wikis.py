@@ -89,7 +89,8 @@ def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Folde
             if is_marked and state.circle and folder_setting_of(db, tree, mark).title_time < 0:
                 filing.set_folder(tree, mark, title="pinned")
         # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
-        old_folder, new_folder = (file.folder or TOP).rstrip("/"), (state.path or TOP).rstrip("/")
+        old_folder = (file.folder or TOP).rstrip("/")
+        new_folder = (state.path or TOP).rstrip("/")
         if file.attached or not new_folder.endswith(old_folder):
             continue
         if file.rank and not state.position.rank and state.path:
@@ -124,7 +125,8 @@ async def _write_comments(
     draft = partial(
         UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
     )
-    problems, resolved = [], []
+    problems = []
+    resolved = []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(make_import_key(state.item.hex(), comment.id))
         try:

@@ -62,10 +62,8 @@ class UploadFolders:
         subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
         if subfolder.split("/")[-1] == target.split("/")[-1]:
             return target
-        texts, audience_id = (
-            await asyncio.to_thread(_list_page_files, folder),
-            find_audience(self._publisher.people, audience),
-        )
+        texts = await asyncio.to_thread(_list_page_files, folder)
+        audience_id = find_audience(self._publisher.people, audience)
 
         def count_matches(db: sqlite3.Connection, destination: str) -> int:
             files = {

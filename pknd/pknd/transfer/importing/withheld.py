@@ -41,10 +41,8 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
         path = format_path(scanned.file.path)
         if strict and desired == scan.requested_audience and widens_audience(desired, actual, people):
             check_widening(people, path, actual, desired, confirmed=False)
-        actual_readers, desired_readers = (
-            describe_audience(people, actual),
-            describe_audience(people, desired),
-        )
+        actual_readers = describe_audience(people, actual)
+        desired_readers = describe_audience(people, desired)
         text = f"it is for {actual_readers}, and has not gone to {desired_readers}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
         step = (
@@ -62,7 +60,8 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
     A followed folder has no user to ask. So there a page with new pictures is removed from `plans`, and
     waits.
     """
-    conversions, notes = scan.converted.conversions, []
+    conversions = scan.converted.conversions
+    notes = []
     for number, plan in list(plans.items()) if conversions.shape_warnings else ():
         if plan.audience == PRIVATE or not (warning := conversions.shape_warnings.get(plan.file.path)):
             continue
@@ -101,7 +100,8 @@ def narrow_audience_notes(
             and scan.files[number].rules.stated_in_file is None
             and widens_audience(plan.audience, usual_audience, people)
         ):
-            path, label = format_path(plan.file.path), audience_label(people, plan.audience)
+            path = format_path(plan.file.path)
+            label = audience_label(people, plan.audience)
             yield FileNote(
                 path,
                 Notice(

@@ -144,7 +144,8 @@ def _write_steps(message: m.Steps | m.Submit) -> dict[str, Value]:
 
 
 def _read_submit(fields: Fields) -> m.Submit:
-    steps, hops = _read_steps(fields), fields.integer("hops", 0, b.MAX_HOPS)
+    steps = _read_steps(fields)
+    hops = fields.integer("hops", 0, b.MAX_HOPS)
     return m.Submit(steps.item, fields.bytes("tab", b.TAB_BYTES), steps.parent, steps.batches, hops)
 
 

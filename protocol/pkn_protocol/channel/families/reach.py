@@ -94,7 +94,8 @@ def _read_colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
 
 
 def _read_present(fields: Fields) -> m.Present:
-    seen, host = fields.take("seen"), fields.optional_text("host", _HOST_BYTES)
+    seen = fields.take("seen")
+    host = fields.optional_text("host", _HOST_BYTES)
     return m.Present(
         tuple(
             map(

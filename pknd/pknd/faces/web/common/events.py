@@ -19,7 +19,8 @@ async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable
     """Stream the digest of a view's data as server-sent events: at once, and then whenever it changes."""
     wakeup = request.app[FACE].changes.wakeup(*VIEW_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
-    digest, sent_digest = await read_digest(), None
+    digest = await read_digest()
+    sent_digest = None
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
     await response.prepare(request)
     with contextlib.suppress(ConnectionResetError, DomainError):

@@ -50,7 +50,8 @@ def tile(team: str) -> Markup:
 
 def marked(passage: str, marks: Sequence[Mark]) -> Markup:
     """Highlight the words of a passage that were searched for."""
-    parts, position = [], 0
+    parts = []
+    position = 0
     for mark in marks:
         if mark.start >= position:
             before = escape(passage[position : mark.start])

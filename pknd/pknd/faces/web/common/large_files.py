@@ -41,7 +41,8 @@ async def read_form_start(request: web.Request) -> FormStart:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")
         try:
             parts = await request.multipart()
-            field, token = await parts.next(), b""
+            field = await parts.next()
+            token = b""
             if isinstance(field, BodyPartReader) and field.name == TOKEN_FIELD:
                 while len(token) < _MAX_TOKEN_BYTES and not field.at_eof():
                     token += await field.read_chunk()

@@ -30,7 +30,8 @@ def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
     def to_link(match: re.Match[str]) -> str:
         return f'<a class="mention" href="/people/{person_by_name[match[1]]}">{match[0]}</a>'
 
-    parts, depth = _TAG.split(str(safe_html)), 0
+    parts = _TAG.split(str(safe_html))
+    depth = 0
     for index, part in enumerate(parts):
         if index % 2 == 0:
             parts[index] = part if depth else mention_pattern.sub(to_link, part)

@@ -46,10 +46,8 @@ class PendingFiles:
 
     def add(self, given_name: str, content: IO[bytes], used_names: Collection[str]) -> PendingFile:
         """Store an uploaded file, under a name that is not in `used_names`."""
-        key, name = (
-            self._random_bytes(8).hex(),
-            _unique_name(PureWindowsPath(given_name).name or "file", used_names),
-        )
+        key = self._random_bytes(8).hex()
+        name = _unique_name(PureWindowsPath(given_name).name or "file", used_names)
         with self._lock:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():
@@ -79,7 +77,8 @@ class PendingFiles:
 
 
 def _unique_name(name: str, used_names: Collection[str]) -> str:
-    original, number = PurePosixPath(name), 1
+    original = PurePosixPath(name)
+    number = 1
     while name in used_names:
         number += 1
         name = f"{original.stem}-{number}{original.suffix}"

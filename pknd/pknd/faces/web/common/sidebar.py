@@ -30,7 +30,8 @@ from pknd.storage.store.records.trees import Child, Folder, ListsInUse
 
 _PLACEHOLDER = b"<!--sidebar-->"
 """The comment in base.html that the sidebar replaces."""
-_MAX_OPEN_FOLDERS, MAX_BROWSERS = 8, 32
+_MAX_OPEN_FOLDERS = 8
+MAX_BROWSERS = 32
 _VIEWED_PAGE_KEYS = {"item.html": "item", "collection/folder.html": "front"}
 """The templates that count as viewing a page, each with the context key that holds the page."""
 _MAX_CACHED_ROWS = 1024
@@ -85,7 +86,8 @@ class SidebarTrees:
         tree: TreeView | None = None,
         item: Row | None = None,
     ) -> None:
-        self._levels, self._tree = levels, tree
+        self._levels = levels
+        self._tree = tree
         self._item = item if item is not None and item.is_current else None
 
     def render_rows(
@@ -125,7 +127,8 @@ class SidebarTrees:
 
     def _current_row(self, root: TreeRoot, path: str) -> Row | None:
         """Return the row in the folder `path` that is or leads to the current view, if there is one."""
-        tree, item = self._tree, self._item
+        tree = self._tree
+        item = self._item
         paths = [level.path for level in tree.levels] if tree is not None and tree.root == root else []
         if tree is None or path not in paths:
             return None
@@ -191,7 +194,10 @@ async def _render_for_view(request: web.Request) -> str:
 
 async def _refresh_sidebar(request: web.Request) -> web.StreamResponse:
     """Render the sidebar of an open view again, if any tree has changed since the query's `change_count`."""
-    face, query, tree, item = request.app[FACE], request.query, None, None
+    face = request.app[FACE]
+    query = request.query
+    tree = None
+    item = None
     if query.get("stamp") == str(request[TREE_STAMP]):
         return web.Response(status=204)
     collections = face.library.collections
@@ -225,13 +231,16 @@ async def _stream_tree_changes(request: web.Request) -> web.StreamResponse:
 async def _render_sidebar(
     request: web.Request, current_path: str, tree: TreeView | None, item: Row | None
 ) -> str:
-    face, open_folders = request.app[FACE], _open_folders_of(request)
-    teams, view = face.library.collections.teams(), face.social.people.view
+    face = request.app[FACE]
+    open_folders = _open_folders_of(request)
+    teams = face.library.collections.teams()
+    view = face.social.people.view
     levels = {} if tree is None else {(tree.root, level.path): level for level in tree.levels}
     default_branch = [(TreeRoot(team.name), TOP) for team in teams[:1]]
     branch = list(levels) or (default_branch if open_folders.branch is None else open_folders.branch)
     favourites: list[Shelved] = []
-    delivery_stage, used_lists = None, ListsInUse()
+    delivery_stage = None
+    used_lists = ListsInUse()
     try:
         if any(face.social.people.view.colleagues.values()):
             delivery_stage = await face.network.deliveries.stage_in_teams()
@@ -275,7 +284,8 @@ async def _render_sidebar(
 
 async def _toggle_folder(request: web.Request) -> web.StreamResponse:
     """Send the rows of a folder that the user has opened, or note that they have closed it."""
-    query, open_folders = request.query, _open_folders_of(request)
+    query = request.query
+    open_folders = _open_folders_of(request)
     folder = TreeRoot(query.get("circle") or None, query.get("author") or None), query.get("path", TOP)
     open_folders.expanded = [other for other in open_folders.expanded if other != folder][
         1 - _MAX_OPEN_FOLDERS :

@@ -53,19 +53,21 @@ class TreeView:
     row_limit = SIDEBAR_ROWS
 
     def __init__(self, branch: Branch, known_people: KnownPeople) -> None:
-        self.levels, self.circle, self._known_people = branch.levels, branch.circle, known_people
+        self.levels = branch.levels
+        self.circle = branch.circle
+        self._known_people = known_people
         self.folder = branch.levels[-1]
         self.is_writable = not branch.is_read_only
         if branch.circle is not None:
-            self.name, self.root, self.query = (
-                branch.circle,
-                TreeRoot(branch.circle),
-                TreeRoot(branch.circle).query,
-            )
+            self.name = branch.circle
+            self.root = TreeRoot(branch.circle)
+            self.query = TreeRoot(branch.circle).query
         else:
             owner = known_people.speaker_by_id(branch.author or "", "somebody", claimed=False)
-            self.name, self.query = "My notes" if owner.own else owner.name, TreeRoot(author=owner.id).query
-            self.root, self.is_writable = TreeRoot(author=None if owner.own else owner.id), owner.own
+            self.name = "My notes" if owner.own else owner.name
+            self.query = TreeRoot(author=owner.id).query
+            self.root = TreeRoot(author=None if owner.own else owner.id)
+            self.is_writable = owner.own
 
     def address(self, path: str = TOP) -> str:
         return self.root.address(path)
@@ -110,7 +112,8 @@ async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str
     Raises:
         DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
     """
-    collections, path = face.library.collections, typed_path(typed_folder)
+    collections = face.library.collections
+    path = typed_path(typed_folder)
     if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
         return typed_folder
     resolved = TOP

@@ -118,7 +118,8 @@ def as_former_member(speaker: Speaker, circle: str) -> Speaker:
 def format_relative_time(time_ms: int, now_ms: int) -> str:
     """Format a time relative to now, such as "5 minutes ago" or "yesterday", in the local time zone."""
     try:
-        then, now = datetime.fromtimestamp(time_ms / 1000), datetime.fromtimestamp(now_ms / 1000)
+        then = datetime.fromtimestamp(time_ms / 1000)
+        now = datetime.fromtimestamp(now_ms / 1000)
     except (OverflowError, OSError, ValueError):
         return "at some time"
     age = now - then

@@ -29,7 +29,8 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _list_templates(request: web.Request) -> web.StreamResponse:
-    face, circle = request.app[FACE], request.query.get("circle", "")
+    face = request.app[FACE]
+    circle = request.query.get("circle", "")
     tree_request = TreeRequest(circle, None, request.query.get("path", TOP), limit=TreeView.row_limit)
     tree = TreeView(await face.library.collections.branch(tree_request), await face.known_people())
     templates = await face.library.shelf.templates(tree.name)
@@ -41,7 +42,8 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
 
     If the query has `to`, the item is a template, and the new page goes into `folder` of that team.
     """
-    face, query = request.app[FACE], request.query
+    face = request.app[FACE]
+    query = request.query
     origin = await face.library.templates.fetch_template(request.match_info["item"])
     context = await _cutting_context(face, origin)
     values = BLANK_VALUES | {"text": origin.text or "", "to": context["offered"][0]}
@@ -66,7 +68,8 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
 
 
 async def _publish_cutting(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     origin = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     context = await _cutting_context(face, origin)
 
@@ -86,7 +89,8 @@ async def _cutting_context(face: Face, origin: ItemDetail) -> dict[str, Any]:
 
     The first `audiences` audience is the default.
     """
-    known_people, circles = await face.known_people(), await face.writable_circles()
+    known_people = await face.known_people()
+    circles = await face.writable_circles()
     audiences = [PRIVATE]
     if origin.audience == PUBLIC:
         default = (await face.social.settings.setting("default_audience")).value

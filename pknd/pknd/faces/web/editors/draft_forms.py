@@ -56,7 +56,9 @@ def parse_tags(text: str) -> tuple[str, ...]:
 
 def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
     """Parse the editor's values into a draft. A tab of an earlier release sends no `stamp` or `start`."""
-    new_id, base, versions = face.random_bytes(8).hex(), None, tuple[Cid, ...]()
+    new_id = face.random_bytes(8).hex()
+    base = None
+    versions = tuple[Cid, ...]()
     with suppress(ValueError, RecursionError):
         versions = tuple(map(parse_cid, values["base"].split()))
         if values["start"]:
@@ -80,7 +82,8 @@ def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
 
 def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
     """Return the form values that fill the editor with a stored draft."""
-    content, base = draft.content, draft.base
+    content = draft.content
+    base = draft.base
     values = {"title": content.title, "tags": ", ".join(content.tags), "text": content.text}
     if base is not None:
         values |= {"base": " ".join(map(cid_text, base.versions)), "start": encode_base(base)}
@@ -102,8 +105,10 @@ async def editor_context(
 
     `item` is the item that is edited, if any. `place` is then the last part of the editor's address.
     """
-    face, requested_id = request.app[FACE], request.query.get("draft")
-    drafts, new_id = face.library.drafts, face.random_bytes(8).hex()
+    face = request.app[FACE]
+    requested_id = request.query.get("draft")
+    drafts = face.library.drafts
+    new_id = face.random_bytes(8).hex()
     place = place or str(request.rel_url.without_query_params("draft"))
     values = {**values, "draft": new_id, "stamp": f"{new_id}.0", "place": place}
     stored_drafts = await drafts.list_for_editor(parse_cid(item.item) if item else None)

@@ -96,8 +96,10 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
     `address`.
     """
     face = request.app[FACE]
-    editor_form, drafts = EditorForm(face, await face.read_form(request)), face.library.drafts
-    values, draft_form = editor_form.values, editor_form.draft_form
+    editor_form = EditorForm(face, await face.read_form(request))
+    drafts = face.library.drafts
+    values = editor_form.values
+    draft_form = editor_form.draft_form
     # Two homes may use one port in turn.
     if not values.get("home", "").startswith(did_key(face.social.people.view.me)):
         return {"message": "Another person's pkn answers at this address."}
@@ -117,7 +119,8 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
             if isinstance(upload, web.FileField)
         }
         outcome = await drafts.save(draft_form, file_names, files)
-    draft, is_outdated = outcome.draft, outcome.status in (RebaseStatus.MERGED, RebaseStatus.ENDED)
+    draft = outcome.draft
+    is_outdated = outcome.status in (RebaseStatus.MERGED, RebaseStatus.ENDED)
     start = (
         ""
         if outcome.original_base is None or outcome.original_base == draft_form.draft.base
@@ -134,10 +137,8 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
         else:
             editor = "suggest" if draft.place == "suggest" else "edit"
             editor_path = f"/items/{cid_text(draft.base.item)}/{editor}" if draft.base else "/write"
-            address, messages = (
-                f"{editor_path}?draft={draft.id}",
-                [describe_cause(draft.cause)] * outcome.is_redundant,
-            )
+            address = f"{editor_path}?draft={draft.id}"
+            messages = [describe_cause(draft.cause)] * outcome.is_redundant
         if values["last"] == "tab":
             face.redirect_with_warnings(request, address, messages)
         reply["address"] = address
@@ -150,7 +151,8 @@ async def _discard_draft(request: web.Request) -> web.StreamResponse:
     editor_form = EditorForm(face, await face.read_form(request))
     draft_form = editor_form.draft_form if "text" in editor_form.fields else None
     draft = await face.library.drafts.discard(editor_form.values["draft"], draft_form)
-    messages, address = ["The draft is discarded."], "/drafts"
+    messages = ["The draft is discarded."]
+    address = "/drafts"
     if draft.shared and "undone" not in editor_form.values:
         messages.append(
             "Colleagues who wrote with you may have a copy."

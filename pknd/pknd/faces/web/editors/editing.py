@@ -80,7 +80,9 @@ async def _open_editor(request: web.Request) -> web.StreamResponse:
         return redirect_to(str(request.rel_url.with_path(f"/items/{item.item}/suggest", keep_query=True)))
     if item.editing == BY_SUGGESTION:
         raise not_editable_error(item.kind, item.item, in_circle=item.in_circle)
-    current, place, origin = item, "edit", ""
+    current = item
+    place = "edit"
+    origin = ""
     if item.id not in item.heads:
         # The old text takes the place of the current one.
         current = await face.library.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
@@ -104,7 +106,9 @@ async def _publish_edit(request: web.Request) -> web.StreamResponse:
 
     async def publish(form: EditorForm) -> tuple[str, Sequence[str]]:
         await check_merge_outcome(face, item, outcome)
-        draft, live_point, live = outcome.draft, draft_point_of(form.draft_form.draft), face.library.live
+        draft = outcome.draft
+        live_point = draft_point_of(form.draft_form.draft)
+        live = face.library.live
         if live_point.key and form.values["head"]:
             try:
                 change = await build_edit_request(form, item)
@@ -117,7 +121,8 @@ async def _publish_edit(request: web.Request) -> web.StreamResponse:
         form.adopt_draft(draft)
         if outcome.is_redundant and live_point.clock and not form.files:
             return f"/items/{item.item}", ()
-        change, live_point = await build_edit_request(form, item), draft_point_of(draft)
+        change = await build_edit_request(form, item)
+        live_point = draft_point_of(draft)
         if live_point.has_cowriters and draft.base is not None:
             return _address_and_warnings(await live.publish_detached(ref, draft.base, live_point, change))
         return _address_and_warnings(await face.library.items.edit(ref, change))
@@ -139,8 +144,10 @@ async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, Rebas
 
     If the item is gone, return the response for the browser instead.
     """
-    face, ref = request.app[FACE], request.match_info["item"]
-    form, drafts = EditorForm(face, await face.read_form(request)), face.library.drafts
+    face = request.app[FACE]
+    ref = request.match_info["item"]
+    form = EditorForm(face, await face.read_form(request))
+    drafts = face.library.drafts
     outcome = await drafts.rebase_form(form.draft_form)
     if form.values["in_team"] or (outcome.page and outcome.page.state.ended):
         outcome = (
@@ -168,7 +175,8 @@ async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, Rebas
 
 async def check_merge_outcome(face: Face, item: ItemDetail, outcome: RebasedDraft) -> None:
     """Refuse a form whose writer must first see the page's new readers, or new conflicts from a merge."""
-    draft, start = outcome.draft, outcome.original_base
+    draft = outcome.draft
+    start = outcome.original_base
     if outcome.status is not RebaseStatus.MERGED or start is None:
         return
     if cid_text(start.item) != item.item:
@@ -228,7 +236,8 @@ def can_edit_by_click(item: ItemDetail) -> bool:
 
 async def _tick_task(request: web.Request) -> web.StreamResponse:
     """Tick a task, or open it again. The script asks for JSON, and stays in its view."""
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields = await face.read_form(request)
     task = form_field(fields, "done") or form_field(fields, "open")
     write_task = _write_tick(face, ref, task, done="done" in fields)
@@ -237,7 +246,8 @@ async def _tick_task(request: web.Request) -> web.StreamResponse:
     try:
         is_saved, messages = True, await write_task
     except DomainError as error:
-        is_saved, messages = False, [error.message]
+        is_saved = False
+        messages = [error.message]
     message = " ".join(map(as_sentence, messages))
     return web.json_response({"saved": is_saved, "message": message})
 

@@ -66,7 +66,9 @@ class EditorForm:
         )
         self.draft_form = parse_draft_form(face, self.values)
         content = self.draft_form.draft.content
-        self.title, self.tags, self.text = content.title, content.tags, content.text
+        self.title = content.title
+        self.tags = content.tags
+        self.text = content.text
         self.files: list[PendingFile] = []
         self.item_by_file_name: dict[str, str] = {}
         """The item id of each file that `attach_files` has signed, by the file's name."""
@@ -75,7 +77,9 @@ class EditorForm:
     def adopt_draft(self, draft: PrivateDraft) -> None:
         """Take over the text and values of the form's draft, as updated to the page's current state."""
         self.values |= draft_to_values(draft) | {"head": ""}
-        self.title, self.tags, self.text = draft.content.title, draft.content.tags, draft.content.text
+        self.title = draft.content.title
+        self.tags = draft.content.tags
+        self.text = draft.content.text
 
     async def save_draft(self) -> None:
         """Store the form's draft with its files."""
@@ -91,7 +95,8 @@ class EditorForm:
     async def receive_files(self) -> None:
         """Collect the form's files: pending uploads, files stored with the draft, and new uploads."""
         kept_files = (str(value).partition("/") for value in self.fields.getall("kept", []))
-        drafts, draft_id = self._face.library.drafts, self.values["draft"]
+        drafts = self._face.library.drafts
+        draft_id = self.values["draft"]
         draft_files = {
             name: await drafts.read_file(draft_id, name)
             for key, _, name in kept_files
@@ -100,7 +105,8 @@ class EditorForm:
         await asyncio.to_thread(self._collect_files, draft_files)
 
     def _collect_files(self, draft_files: Mapping[str, bytes | None]) -> None:
-        pending_files, missing = self._face.pending_files, []
+        pending_files = self._face.pending_files
+        missing = []
         for kept_file in dict.fromkeys(map(str, self.fields.getall("kept", []))):
             key, _, name = kept_file.partition("/")
             if (file := pending_files.get(key)) is not None and file.path.exists():
@@ -131,7 +137,8 @@ class EditorForm:
         audience, ref = (readers, None) if isinstance(readers, str) else (None, readers.item)
         if not (isinstance(readers, str) or can_take_files(readers)):
             raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
-        hidden_files, items = await asyncio.to_thread(hidden_names, self.text), self.item_by_file_name
+        hidden_files = await asyncio.to_thread(hidden_names, self.text)
+        items = self.item_by_file_name
         self._uploads.clear()
         for file in self.files:
             publish_request = PublishRequest(
@@ -174,7 +181,8 @@ async def handle_editor_form(
     After a preview or a refusal the form is shown again, with all its texts and files. `overrides` replaces
     some of its fields.
     """
-    face, status = request.app[FACE], 200
+    face = request.app[FACE]
+    status = 200
     form = EditorForm(face, await face.read_form(request), overrides)
     try:
         await form.receive_files()

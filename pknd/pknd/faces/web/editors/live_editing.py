@@ -74,7 +74,8 @@ async def _run_until_first_ends(*coroutines: Coroutine[Any, Any, object]) -> Non
 
 async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
     """Answer each heartbeat of a tab with a count of the store's changes that concern editors."""
-    changes, socket = request.app[FACE].changes, await _open_websocket(request)
+    changes = request.app[FACE].changes
+    socket = await _open_websocket(request)
     with suppress(ConnectionError):
         while True:
             await socket.send_json(changes.count(Topic.STATES, Topic.REMOVALS, Topic.DRAFTS))
@@ -110,12 +111,14 @@ async def _stream_writers(request: web.Request) -> web.StreamResponse:
 
 async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
     """Connect a tab to an item's shared draft: pass on its edits and cursor, and send the events back."""
-    face, socket = request.app[FACE], await _open_websocket(request, _HEARTBEAT_SECONDS)
+    face = request.app[FACE]
+    socket = await _open_websocket(request, _HEARTBEAT_SECONDS)
     with suppress(ConnectionError, TimeoutError):
         try:
             hello = await asyncio.wait_for(_receive_message(socket), _HELLO_SECONDS)
             face.check_token(request, hello.get("token"))
-            tab_name, resumes = str(hello.get("tab")), hello.get("resumes") is True
+            tab_name = str(hello.get("tab"))
+            resumes = hello.get("resumes") is True
             async with face.library.live.open_tab(
                 request.match_info["item"], tab_name, is_reconnecting=resumes
             ) as tab:

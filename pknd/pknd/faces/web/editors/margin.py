@@ -43,10 +43,12 @@ def _has_changed_readers(request: web.Request, item: ItemDetail) -> bool:
 
 async def _render_threads(request: web.Request) -> web.StreamResponse:
     """Render the open threads. Suggestions are left out, since accepting one changes the text."""
-    face, item = request.app[FACE], await _load_item(request)
+    face = request.app[FACE]
+    item = await _load_item(request)
     if _has_changed_readers(request, item):
         return web.Response(content_type="text/html")
-    known_people, comments_by_thread = await face.known_people_for(item), dict[str, list[ThreadedComment]]()
+    known_people = await face.known_people_for(item)
+    comments_by_thread = dict[str, list[ThreadedComment]]()
     shown_comments = (await build_threads(face, item, known_people, None)).shown
     for thread_comment in shown_comments:
         if not thread_comment.comment.suggestion and (
@@ -71,7 +73,8 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
 
 async def _locate_passages(request: web.Request) -> web.StreamResponse:
     """Find the passages that some threads quote in a draft's text. The offsets count no white space."""
-    fields, item = await request.app[FACE].read_form(request), await _load_item(request)
+    fields = await request.app[FACE].read_form(request)
+    item = await _load_item(request)
     thread_names = set(form_field(fields, "threads").split())
     quotes = {f"thread-{comment.id}": comment.quote for comment in item.comments if comment.quote}
 
@@ -89,7 +92,8 @@ async def _check_quotable(request: web.Request) -> web.StreamResponse:
     A comment can quote only published words.
     """
     face = request.app[FACE]
-    fields, item = await face.read_form(request), await _load_item(request)
+    fields = await face.read_form(request)
+    item = await _load_item(request)
     quote, before, after = (form_field(fields, name) for name in ("quote", "before", "after"))
     try:
         await face.library.remarks.quotes.build_quote(

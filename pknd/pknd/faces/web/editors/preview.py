@@ -106,7 +106,8 @@ async def _show_preview(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     kept_files = (face.pending_files.get(str(value).partition("/")[0]) for value in fields.getall("kept", []))
-    values, files = {name: form_field(fields, name) for name in fields}, [*filter(None, kept_files)]
+    values = {name: form_field(fields, name) for name in fields}
+    files = [*filter(None, kept_files)]
     if "part" in fields:
         # The visual editor asks for the parts that it cannot draw, such as diagrams and embedded pages.
         parts = [str(part).replace("\r\n", "\n") for part in fields.getall("part")[:_MAX_PARTS]]

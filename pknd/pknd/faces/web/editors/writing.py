@@ -61,7 +61,8 @@ async def _open_new_editor(request: web.Request) -> web.StreamResponse:
 
 async def _complete_folders(request: web.Request) -> web.StreamResponse:
     """List the paths and labels of the folders that a text for the audience `to` can go into."""
-    collections, audience = request.app[FACE].library.collections, request.query.get("to", "")
+    collections = request.app[FACE].library.collections
+    audience = request.query.get("to", "")
     tree_request = TreeRequest(audience if audience in collections.circle_names() else None, limit=1)
     tree = await collections.tree(tree_request, include_circles=False)
     labels = await collections.folder_labels([(audience, folder.path) for folder in tree.folders])

@@ -44,7 +44,10 @@ async def _load_tree(face: Face, circle: str | None, path: str) -> TreeView:
 
 async def _find_target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
     """Find the folder that the address names, and the file that is to get a new version."""
-    face, query, item, tree = request.app[FACE], request.query, None, None
+    face = request.app[FACE]
+    query = request.query
+    item = None
+    tree = None
     if ref := query.get("item"):
         item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
         tree = await load_item_tree(face, item, await face.known_people())
@@ -63,7 +66,8 @@ async def _show_file_chooser(request: web.Request) -> web.StreamResponse:
 
 
 async def _receive_upload(request: web.Request) -> web.StreamResponse:
-    face, uploads = request.app[FACE], request.app[UPLOADS]
+    face = request.app[FACE]
+    uploads = request.app[UPLOADS]
     tree, item = await _find_target(request)
     folder, top_paths = await receive_upload(request)
     top_folders = await asyncio.to_thread(lambda: [path for path in top_paths if path.is_dir()])
@@ -102,10 +106,13 @@ async def _show_upload(
     request: web.Request, status: int = 200, refusal: DomainError | None = None
 ) -> web.Response:
     """Show an upload's plan, progress or report, or the question whether it replaces a file."""
-    face, upload = request.app[FACE], request.app[UPLOADS][request.match_info["key"]]
+    face = request.app[FACE]
+    upload = request.app[UPLOADS][request.match_info["key"]]
     if upload.task is not None:
         await asyncio.wait([upload.task], timeout=_WAIT_SECONDS)
-    import_request, item, name = upload.request, None, PurePath(upload.request.paths[0]).name
+    import_request = upload.request
+    item = None
+    name = PurePath(upload.request.paths[0]).name
     if upload.item is not None:
         item = await face.library.items.show(upload.item, fetch=False, timeout_s=0, related=False)
     return face.render(
@@ -124,9 +131,12 @@ async def _show_upload(
 
 async def _handle_decision(request: web.Request) -> web.StreamResponse:
     """Act on the button pressed for an upload: cancel, replace a file, plan again, or import."""
-    face, uploads, key = request.app[FACE], request.app[UPLOADS], request.match_info["key"]
+    face = request.app[FACE]
+    uploads = request.app[UPLOADS]
+    key = request.match_info["key"]
     fields = await face.read_form(request)
-    upload, action = uploads[key], form_field(fields, "do")
+    upload = uploads[key]
+    action = form_field(fields, "do")
     planned_request = upload.request
     if not planned_request.dry_run:
         # The button was pressed twice.
@@ -166,15 +176,18 @@ async def _handle_decision(request: web.Request) -> web.StreamResponse:
             and upload.summary is not None
             and import_request.folder == planned_request.folder
         ):
-            continues, widen = form_field(fields, "continue") == "yes", bool(form_field(fields, "widen"))
+            continues = form_field(fields, "continue") == "yes"
+            widen = bool(form_field(fields, "widen"))
             import_request = replace(import_request, dry_run=False, continues=continues, widen=widen)
-        upload.item, upload.was_replanned = None, action == "import" and import_request.dry_run
+        upload.item = None
+        upload.was_replanned = action == "import" and import_request.dry_run
         uploads.start_import(key, import_request, request)
     return redirect_to(request.path)
 
 
 async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.Response:
-    face, uploads = request.app[FACE], request.app[UPLOADS]
+    face = request.app[FACE]
+    uploads = request.app[UPLOADS]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     [path] = uploads[key].request.paths
     if _replacement_problem(item, Path(path).name):

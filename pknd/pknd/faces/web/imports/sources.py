@@ -89,8 +89,10 @@ def _form_handler(view: _View, **actions: _FormAction) -> Callable[[web.Request]
 
 
 async def _show_bookmarks(request: web.Request, **context: Any) -> web.Response:
-    face, query = request.app[FACE], request.query
-    tag, offset = query.get("tag", ""), query.get("from", "")[:_MAX_DIGITS]
+    face = request.app[FACE]
+    query = request.query
+    tag = query.get("tag", "")
+    offset = query.get("from", "")[:_MAX_DIGITS]
     bookmark_filter = BookmarkFilter(
         tags=(tag,) if tag else (),
         popular=bool(query.get("popular")),
@@ -136,14 +138,13 @@ async def _show_feeds(request: web.Request, **context: Any) -> web.Response:
 
 
 async def _show_feed_entries(request: web.Request) -> web.Response:
-    face, query = request.app[FACE], request.query
+    face = request.app[FACE]
+    query = request.query
     entry_filter = EntryFilter(
         query.get("feed") or None, bool(query.get("unread")), _PAGE_LENGTH, query_number(query, "from")
     )
-    entries, feeds = (
-        await face.transfer.feeds.list_entries(entry_filter),
-        (await face.transfer.feeds.list_feeds()).feeds,
-    )
+    entries = await face.transfer.feeds.list_entries(entry_filter)
+    feeds = (await face.transfer.feeds.list_feeds()).feeds
     feed = next((candidate for candidate in feeds if str(candidate.number) == entry_filter.feed), None)
     return face.render(request, "entries.html", found=entries, wanted=entry_filter, feed=feed)
 
@@ -157,7 +158,8 @@ async def _mark_entries_seen(request: web.Request) -> web.Response:
 
 
 async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
-    tags, file = parse_tags(form_field(fields, "tags")), fields.get("list")
+    tags = parse_tags(form_field(fields, "tags"))
+    file = fields.get("list")
     if not isinstance(file, web.FileField):
         return {
             "added": await face.transfer.feeds.add(AddFeedRequest(form_field(fields, "address"), tags=tags))
@@ -196,7 +198,8 @@ async def _export_opml(request: web.Request) -> web.Response:
 
 async def _download_media(request: web.Request) -> web.Response:
     face = request.app[FACE]
-    fields, entry = await face.read_form(request), request.match_info["item"]
+    fields = await face.read_form(request)
+    entry = request.match_info["item"]
     number = form_field(fields, "number")[:_MAX_DIGITS]
     download_request = DownloadRequest(
         entry, int(number) if number.isdecimal() else 1, "transcript" in fields
@@ -308,10 +311,8 @@ async def _writable_circle_names(face: Face) -> list[str]:
 
 async def _audience_context(request: web.Request) -> dict[str, object]:
     face = request.app[FACE]
-    default_audience, preselected = (
-        (await face.social.settings.setting("default_audience")).value,
-        await choose_default_readers(request),
-    )
+    default_audience = (await face.social.settings.setting("default_audience")).value
+    preselected = await choose_default_readers(request)
     return {
         "audiences": _AUDIENCE_LABELS
         | {name: f"The team {name}" for name in await _writable_circle_names(face)},

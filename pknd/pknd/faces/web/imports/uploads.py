@@ -100,7 +100,10 @@ class Uploads:
     def start_import(self, key: str, import_request: ImportRequest, request: web.Request) -> None:
         """Start the import or its dry run in the background. It goes on if the browser leaves."""
         upload = self[key]
-        upload.request, upload.progress, upload.summary, upload.error = import_request, None, None, None
+        upload.request = import_request
+        upload.progress = None
+        upload.summary = None
+        upload.error = None
         upload.task = self._tasks.begin(self._run_import(upload, request))
         self._expire_later(key)
 
@@ -120,7 +123,8 @@ class Uploads:
         await self._tasks.stop(timeout_s=SHUTDOWN_SECONDS)
 
     async def _run_import(self, upload: Upload, request: web.Request) -> None:
-        work, import_request = self._face.transfer.work, upload.request
+        work = self._face.transfer.work
+        import_request = upload.request
         try:
             async with aclosing(work.import_paths(import_request)) as steps:
                 async for step in steps:
@@ -140,7 +144,8 @@ class Uploads:
 
     async def _title_folder_by_name(self, circle: str | None, path: str) -> None:
         """Title a folder by its name, if it has taken the title of its front page."""
-        collections, name = self._face.library.collections, path.rpartition("/")[2]
+        collections = self._face.library.collections
+        name = path.rpartition("/")[2]
         [folder] = await collections.list_folders([TreeRequest(circle, folder=path, limit=1)])
         if folder and folder.children and folder.label != readable_name(name):
             title_request = MoveRequest(
@@ -193,7 +198,8 @@ async def receive_upload(request: web.Request) -> tuple[Path, list[Path]]:
 
 
 async def _write_parts(request: web.Request, folder: Path) -> None:
-    face, start = request.app[FACE], await read_form_start(request)
+    face = request.app[FACE]
+    start = await read_form_start(request)
     face.check_token(request, start.token)
     count = size = next_check_at = 0
     while (part := await start.parts.next() if count else start.first_part) is not None:

@@ -44,10 +44,8 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         urgent_questions(face),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
-    known_people, undelivered = (
-        await face.known_people_with_counts(),
-        await services.network.deliveries.undelivered(),
-    )
+    known_people = await face.known_people_with_counts()
+    undelivered = await services.network.deliveries.undelivered()
     return face.render(
         request,
         "home.html",
@@ -79,7 +77,8 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
 
 def _search_recipients(face: Face) -> list[str]:
     """Name all people who may receive the words of a search now."""
-    view, peers = face.social.people.view, face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
+    view = face.social.people.view
+    peers = face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
     return sorted(map(view.peer_label, people))
 

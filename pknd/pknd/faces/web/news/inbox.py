@@ -55,9 +55,11 @@ def _is_navigation(request: web.Request) -> bool:
 
 
 async def _show_inbox(request: web.Request) -> web.StreamResponse:
-    face, show_all = request.app[FACE], "all" in request.query
+    face = request.app[FACE]
+    show_all = "all" in request.query
     feed = face.finding.news
-    news, skip = await feed.news(limit=MAX_LINES, bundled=True), query_number(request.query, "skip")
+    news = await feed.news(limit=MAX_LINES, bundled=True)
+    skip = query_number(request.query, "skip")
     personal = await feed.list_inbox(limit=_PAGE_LENGTH, bundled=not show_all, skip=skip)
     earlier_limit = min(max(query_number(request.query, "earlier"), _PAGE_LENGTH), MAX_LINES)
     return face.render(

@@ -58,11 +58,13 @@ async def _list_watched(request: web.Request) -> web.StreamResponse:
 
 async def _change_watch(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, watching = await face.read_form(request), face.finding.watch_list
+    fields = await face.read_form(request)
+    watching = face.finding.watch_list
     watch_request = WatchedRequest(
         *(form_field(fields, name) or None for name in ("item", "folder", "circle", "author"))
     )
-    return_address, messages = local_address(form_field(fields, "back")) or "/watched", []
+    return_address = local_address(form_field(fields, "back")) or "/watched"
+    messages = []
     if form_field(fields, "wanted") == "yes":
         await watching.start_watching(watch_request)
         messages.append(

@@ -64,7 +64,8 @@ def parse_diff_blocks(diff: str, max_pairs: int = _MAX_WORD_PAIRS) -> Iterator[D
             pairs = len(before) * len(after)
             pairs_left -= pairs
             yield DiffBlock(tuple(_diff_words(before, after, word_by_word=pairs_left >= 0)), changed=True)
-            removed, added = [], []
+            removed = []
+            added = []
         if _HUNK_HEADER.match(line):
             if any(text.strip() for text in unchanged):
                 yield DiffBlock((DiffPiece(unchanged="\n".join(unchanged)),), changed=False)

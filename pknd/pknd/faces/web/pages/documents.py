@@ -49,7 +49,9 @@ def routes() -> list[web.RouteDef]:
 
 async def render_document(face: Face, item: ItemDetail) -> Document:
     """Render an item that is a document or a table, and say whether it can be converted to a page."""
-    items, name, is_own = face.library.items, (item.name or "").lower(), item.trust is Trust.SELF
+    items = face.library.items
+    name = (item.name or "").lower()
+    is_own = item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
         table = await asyncio.to_thread(csv_table, item.text, is_complete=item.text_state is TextState.WHOLE)
         return Document(await asyncio.to_thread(_format_document, table, item) if table else None)
@@ -78,21 +80,24 @@ def _format_document(markup: str, item: ItemDetail) -> FormattedText:
 
 def _add_heading_anchors(markup: str, title: str) -> str:
     """Give headings ids, below the level of the title. A first one that repeats the title is left out."""
-    level_shift, anchors = "<h1>" in markup, list[str]()
+    level_shift = "<h1>" in markup
+    anchors = list[str]()
 
     def rewrite_heading(match: re.Match[str]) -> str:
         heading_text = " ".join(unescape(_TAG.sub("", match[2])).split())
         anchors.append(name := normalise_anchor(heading_text))
         if len(anchors) == 1 and heading_text == title:
             return ""
-        level, repeats = min(int(match[1]) + level_shift, 6), anchors.count(name) - 1
+        level = min(int(match[1]) + level_shift, 6)
+        repeats = anchors.count(name) - 1
         return f'<h{level} id="{html.escape(name)}{f"-{repeats}" if repeats else ""}">{match[2]}</h{level}>'
 
     return _HEADING.sub(rewrite_heading, markup, count=2000)
 
 
 async def _send_picture(request: web.Request) -> web.StreamResponse:
-    documents, number = request.app[FACE].library.items.documents, request.match_info["number"]
+    documents = request.app[FACE].library.items.documents
+    number = request.match_info["number"]
     picture = await documents.picture(request.match_info["item"], number)
     if picture is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "The file has no such picture.")

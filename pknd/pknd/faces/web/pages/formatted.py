@@ -61,7 +61,8 @@ async def format_item_text(
     """Render an item's text as clean HTML. `with_controls` adds the buttons of tasks and conflicts."""
     if (source_text := item.text) is None or source_text.strip() == item.title:
         return FormattedText()
-    items, task_mark = face.library.items, face.task_mark if with_controls and can_edit_by_click(item) else ""
+    items = face.library.items
+    task_mark = face.task_mark if with_controls and can_edit_by_click(item) else ""
     unshown_warning = "" if has_byline else incomplete_item_warning(item)
     versions = await _load_merged_versions(face, item) if task_mark and item.conflicts else ()
     inputs = (
@@ -74,14 +75,13 @@ async def format_item_text(
     )
     slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
     should_store = with_controls and item.id in item.heads
-    rendering, digest = slot.value, b""
+    rendering = slot.value
+    digest = b""
     if rendering is None and should_store:
         rendering = await items.renderings.find(item.item, digest := _hash_inputs(inputs))
     if rendering is None or not await _has_same_embeds(face, rendering):
-        markup, loaded_notes = (
-            await render_raw_html(face, item, item.media_type, task_mark=task_mark),
-            list[ItemDetail | None](),
-        )
+        markup = await render_raw_html(face, item, item.media_type, task_mark=task_mark)
+        loaded_notes = list[ItemDetail | None]()
         text = RenderedText(
             item.item, item.title, prepend_notice(markup, unshown_warning), links_of_item(item)
         )

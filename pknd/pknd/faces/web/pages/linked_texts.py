@@ -113,7 +113,8 @@ async def render_raw_html(
     face: Face, item: ItemDetail, media_type: str | None, *, task_mark: str = ""
 ) -> str:
     """Render an item's text as HTML that is not sanitised yet, and cache the result."""
-    text, memo = item.text or "", face.library.items.memo
+    text = item.text or ""
+    memo = face.library.items.memo
     slot = memo.slot(("markup", text, item.title, task_mark))
     return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=slot)
 
@@ -126,7 +127,8 @@ async def load_embeds(
     Each loaded note is appended to `notes`, or None in its place if a later try may render it better.
     """
     loop = asyncio.get_running_loop()
-    deadline, loaded_notes = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
+    deadline = loop.time() + _FETCH_SECONDS
+    loaded_notes = [] if notes is None else notes
 
     async def load_note(ref: str) -> RenderedText | None:
         loaded_notes.append(None)
@@ -166,7 +168,8 @@ class CommentLinks:
     """Template filter that turns the links in an item's comments into HTML. It takes escaped paragraphs."""
 
     def __init__(self, links: dict[str, Links], texts: dict[str, str]) -> None:
-        self._links, self._texts = links, texts
+        self._links = links
+        self._texts = texts
 
     @classmethod
     async def load(cls, face: Face, item: ItemDetail) -> CommentLinks:
@@ -198,9 +201,11 @@ class CommentLinks:
         def to_link(match: re.Match[str]) -> str:
             if match["wiki"]:
                 wiki_link = Markup(match["wiki"]).striptags()  # noqa: S704 - a part of the paragraph
-                href, label = f"[[{wiki_link}]]", wiki_link.partition("|")[2] or wiki_link
+                href = f"[[{wiki_link}]]"
+                label = wiki_link.partition("|")[2] or wiki_link
             elif match["id"]:
-                href, label = match["id"], unescape(re.sub(r"\\(.)", r"\1", match["words"]))
+                href = match["id"]
+                label = unescape(re.sub(r"\\(.)", r"\1", match["words"]))
             elif match["address"]:
                 href = label = match["address"]
             else:

@@ -32,7 +32,8 @@ async def enhance_players(face: Face, item: ItemDetail, text: Markup | None) -> 
     embedded_ids = _PLAYER.findall(text or "")
     if text is None or not (embedded_ids or item.recordings):
         return text
-    items, html = face.library.items, str(text)
+    items = face.library.items
+    html = str(text)
     playables = await items.playables(embedded_ids[:_MAX_PREVIEWS])
 
     def add_preview(player: re.Match[str]) -> str:
@@ -63,7 +64,8 @@ def link_timestamps(html: str, duration_ms: int | None) -> str:
         is_within = duration_ms is None or 1000 * seconds <= duration_ms
         return f'<a href="#t={seconds}">{time[0]}</a>' if is_within else time[0]
 
-    parts, depth = _TAG.split(html), 0
+    parts = _TAG.split(html)
+    depth = 0
     for index, part in enumerate(parts):
         if index % 2 and (tag := _NO_LINK_TAG.match(part)):
             depth += -1 if tag[1] else 1

@@ -56,7 +56,8 @@ def routes() -> list[web.RouteDef]:
 
 async def _show_item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    items, ref = face.library.items, request.match_info["item"]
+    items = face.library.items
+    ref = request.match_info["item"]
     page = await _comments_page_number(request)
     try:
         detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
@@ -87,7 +88,8 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
     else:
         text = document.text or await format_item_text(face, detail, has_byline=True)
         text = FormattedText(await enhance_players(face, detail, text.html), text.outline)
-    digests, stages = _view_digests(detail), await face.network.deliveries.stages_of_page(detail)
+    digests = _view_digests(detail)
+    stages = await face.network.deliveries.stages_of_page(detail)
     writers = _other_writers(face, detail)
     has_suggestions = any(comment.suggestion for comment in detail.comments)
     return face.render(
@@ -159,7 +161,8 @@ async def _unmerged_versions(face: Face, item: ItemDetail, ref: str) -> list[Ver
 
 async def _show_backlinks(request: web.Request) -> web.StreamResponse:
     """List the pages that link to an item."""
-    face, page = request.app[FACE], requested_page(request)
+    face = request.app[FACE]
+    page = requested_page(request)
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
     paging = Paging(page, item.backlink_count)
     return await render_item_view(request, "linked.html", item, references=item.backlinks, paging=paging)
@@ -171,7 +174,8 @@ async def _show_similar(request: web.Request) -> web.StreamResponse:
     The search costs more than the item's whole view, so that view fetches the list afterwards, with `part` in
     the query.
     """
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=True)
     if "part" not in request.query:
         return await render_item_view(request, "linked.html", item, references=item.related, paging=None)
@@ -206,7 +210,8 @@ def _view_digests(item: ItemDetail) -> tuple[str, str, str]:
 
 
 async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
-    items, ref = request.app[FACE].library.items, request.match_info["item"]
+    items = request.app[FACE].library.items
+    ref = request.match_info["item"]
     page = requested_page(request)
 
     async def read_digest() -> str:

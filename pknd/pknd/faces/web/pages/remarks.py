@@ -45,7 +45,8 @@ def _item_form_handler(action: FormAction) -> Callable[[web.Request], Awaitable[
     """Build a handler that applies a form to an item, and redirects to that part of the item's view."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
-        face, ref = request.app[FACE], request.match_info["item"]
+        face = request.app[FACE]
+        ref = request.match_info["item"]
         fields = await face.read_form(request)
         address_suffix = await action(face, ref, fields)
         return redirect_to(f"/items/{ref}{address_suffix}")
@@ -61,7 +62,8 @@ async def _correct_words(face: Face, ref: str, fields: Mapping[str, Any]) -> str
 
 
 async def _post_comment(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields: Mapping[str, Any] = await face.read_form(request)
     if request.headers.get("Accept") == "application/json":
         return await _post_comment_as_json(face, ref, fields)
@@ -103,7 +105,8 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
     """Write or change a comment, and return its id with the warnings."""
     if edited_id := form_field(fields, "edit"):
         changed = await face.library.items.edit(edited_id, EditRequest(text=form_field(fields, "text")))
-        comment_id, warnings = edited_id, changed.warnings
+        comment_id = edited_id
+        warnings = changed.warnings
     else:
         # The form has promised the readers of the item that it names. An item's id is its first version's.
         comment_request = CommentRequest(
@@ -117,7 +120,8 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             onward=form_field(fields, "onward") == "yes",
         )
         written = await face.library.remarks.comment(ref, comment_request)
-        comment_id, warnings = written.id, written.warnings
+        comment_id = written.id
+        warnings = written.warnings
     # The form has said who reads the comment.
     return comment_id, tuple(warning for warning in warnings if not NoticeCode.PASSED_ON.matches(warning))
 
@@ -141,7 +145,8 @@ async def _change_tags(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
 
 
 async def _share_item(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields = await face.read_form(request)
     share_request = ShareRequest(
         form_field(fields, "to") or "trusted",
@@ -200,7 +205,8 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
 
 async def _list_unconfirmed(request: web.Request) -> web.StreamResponse:
     """List a circle's texts that need a verdict."""
-    face, circle = request.app[FACE], request.query.get("circle") or None
+    face = request.app[FACE]
+    circle = request.query.get("circle") or None
     list_filter = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
     listing = await face.library.items.list_items(list_filter)
     return face.render(

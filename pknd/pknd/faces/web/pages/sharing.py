@@ -37,7 +37,8 @@ def routes() -> list[web.RouteDef]:
 async def _show_item_readers(request: web.Request, **context: Any) -> web.StreamResponse:
     face = request.app[FACE]
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-    known_people, circles = await face.known_people(), await face.joined_circles()
+    known_people = await face.known_people()
+    circles = await face.joined_circles()
     people = {
         person.id: known_people.display_name(person)
         for person in known_people.people
@@ -63,7 +64,8 @@ async def _show_item_readers(request: web.Request, **context: Any) -> web.Stream
 
 
 async def _change_item_readers(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields = expand_destination(await face.read_form(request))
     readers_request = _read_readers_request(fields)
     circles = [circle.name for circle in await face.joined_circles()]
@@ -109,10 +111,8 @@ async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
     fields = expand_destination(await face.read_form(request))
     if "parent" in fields:
         fields["folder"] = typed_path(f"{form_field(fields, 'parent')}/{form_field(fields, 'name')}")[1:]
-    path, readers_request = (
-        form_field(fields, "path"),
-        replace(_read_readers_request(fields), circle=form_field(fields, "circle")),
-    )
+    path = form_field(fields, "path")
+    readers_request = replace(_read_readers_request(fields), circle=form_field(fields, "circle"))
     try:
         readers_request = await _with_resolved_folder(face, readers_request, fields)
         result, is_applied = await _apply_if_confirmed(face, path, readers_request, fields)

@@ -30,8 +30,10 @@ async def _show_recently_viewed(request: web.Request) -> web.StreamResponse:
 
 async def _set_mark(request: web.Request) -> web.StreamResponse:
     """Set or remove an item's pin, template mark or favourite star. The path says which."""
-    face, ref = request.app[FACE], request.match_info["item"]
-    fields, messages = await face.read_form(request), []
+    face = request.app[FACE]
+    ref = request.match_info["item"]
+    fields = await face.read_form(request)
+    messages = []
     is_marked = form_field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
         await face.library.shelf.set_pinned(ref, enabled=is_marked)

@@ -50,7 +50,8 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _load_item(request: web.Request, *, fetch: bool = False) -> ItemDetail:
-    items, ref = request.app[FACE].library.items, request.match_info["item"]
+    items = request.app[FACE].library.items
+    ref = request.match_info["item"]
     return await items.show(ref, fetch=fetch, timeout_s=_FETCH_SECONDS if fetch else 0)
 
 
@@ -98,8 +99,10 @@ def _download_response(file: Exported, media_type: str) -> web.Response:
 
 async def _show_changes_since(request: web.Request) -> web.StreamResponse:
     """Compare the text with the one that the user signed, an admin approved, or a request names."""
-    face, item = request.app[FACE], await _load_item(request, fetch=True)
-    sign_off_state, baseline_name = item.sign_offs, request.query.get("what", "own")
+    face = request.app[FACE]
+    item = await _load_item(request, fetch=True)
+    sign_off_state = item.sign_offs
+    baseline_name = request.query.get("what", "own")
     signatures = (
         {} if sign_off_state is None else {"own": sign_off_state.own, "approval": sign_off_state.approval}
     )
@@ -137,10 +140,12 @@ async def _render_changes(
 
 
 async def _show_ask_form(request: web.Request, **context: Any) -> web.StreamResponse:
-    face, item = request.app[FACE], await _load_item(request, fetch=True)
+    face = request.app[FACE]
+    item = await _load_item(request, fetch=True)
     if item.sign_offs is None or not item.sign_offs.may_ask:
         raise DomainError(ErrorCode.NOT_YOURS, "only a team's writers and admins can ask others to read")
-    repeated_id, sign_off_state = request.query.get("again"), item.sign_offs
+    repeated_id = request.query.get("again")
+    sign_off_state = item.sign_offs
     earlier_requests = (
         read_request
         for read_request in sign_off_state.requests

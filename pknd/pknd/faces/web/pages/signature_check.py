@@ -23,7 +23,9 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _show_check_page(request: web.Request) -> web.StreamResponse:
-    face, failure, result = request.app[FACE], None, {}
+    face = request.app[FACE]
+    failure = None
+    result = {}
     if request.method == "POST":
         try:
             proof = await _check_upload(request)
@@ -43,7 +45,8 @@ async def _show_check_page(request: web.Request) -> web.StreamResponse:
 
 
 async def _check_upload(request: web.Request) -> CheckedProof:
-    chunks, size = [], 0
+    chunks = []
+    size = 0
     async for chunk in await read_uploaded_file(request):
         chunks.append(chunk)
         if (size := size + len(chunk)) > MAX_FILE_BYTES:

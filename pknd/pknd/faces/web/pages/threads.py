@@ -79,7 +79,9 @@ async def build_threads(
             html,
             [threaded.comment for threaded in threaded_comments if threaded.comment.id in quoting_ids],
         )
-    shown, folded, resolved = list[ThreadedComment](), list[ThreadedComment](), list[ThreadedComment]()
+    shown = list[ThreadedComment]()
+    folded = list[ThreadedComment]()
+    resolved = list[ThreadedComment]()
     in_margin = {thread_id: list[ThreadedComment]() for thread_id in marked_text.passage_texts}
     for threaded in threaded_comments:
         comment = threaded.comment
@@ -95,7 +97,8 @@ async def build_threads(
 
 def _order_comments(item: ItemDetail, known_people: KnownPeople) -> list[ThreadedComment]:
     speakers = {comment.id: known_people.comment_speaker(comment) for comment in item.comments}
-    threaded_comments, thread_id = [], ""
+    threaded_comments = []
+    thread_id = ""
     for depth, comment in in_threads(without_decisions(item.comments), item.verdicts):
         thread_id = thread_id if depth else comment.id
         addressee = speakers.get(comment.reply_to or "")

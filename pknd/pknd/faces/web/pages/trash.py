@@ -30,7 +30,8 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _show_trash(request: web.Request) -> web.StreamResponse:
-    face, name = request.app[FACE], request.query.get("circle", "")
+    face = request.app[FACE]
+    name = request.query.get("circle", "")
     name = name and (await face.social.circles.circle(name, count_copies=False)).name
     list_filter = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
@@ -51,11 +52,14 @@ async def _delete_item(request: web.Request) -> web.StreamResponse:
 
     For a comment, the form's field `parent_ref` names the item that it belongs to.
     """
-    face, ref = request.app[FACE], request.match_info["item"]
-    fields, items = await face.read_form(request), face.library.items
+    face = request.app[FACE]
+    ref = request.match_info["item"]
+    fields = await face.read_form(request)
+    items = face.library.items
     if form_field(fields, "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    parent_ref, erases = form_field(fields, "back"), form_field(fields, "erase") == "yes"
+    parent_ref = form_field(fields, "back")
+    erases = form_field(fields, "erase") == "yes"
     trashes = form_field(fields, "trash") == "yes" or not (
         parent_ref or erases or not (await items.show(ref, fetch=False, timeout_s=0, related=False)).in_circle
     )
@@ -93,7 +97,8 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
     folder, items = await face.library.collections.folders.find_trashed(request.query.get("key", ""))
     if folder.circle and not (await face.social.circles.circle(folder.circle, count_copies=False)).admin:
         raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase a folder", "ask one")
-    retraction, plan_digest = RetractRequest(tuple(map(cid_text, items)), others=True), digest(sorted(items))
+    retraction = RetractRequest(tuple(map(cid_text, items)), others=True)
+    plan_digest = digest(sorted(items))
     confirmation = form_field(fields, "sure") if form_field(fields, "shown") == plan_digest else ""
     return await _preview_or_erase(
         request, retraction, confirmation=confirmation, plan_digest=plan_digest, folder=folder
@@ -102,7 +107,8 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
 
 async def _erase_words(request: web.Request) -> web.StreamResponse:
     """Ask for words to erase, show where they occur, and erase them. They never appear in a URL."""
-    face, circle = request.app[FACE], request.query.get("circle", "")
+    face = request.app[FACE]
+    circle = request.query.get("circle", "")
     if request.method != "POST":
         return face.render(request, "erase.html", circle=circle, plan=None, words="")
     fields = await face.read_form(request)

@@ -36,7 +36,8 @@ async def _current_origin(face: Face, ref: str, start: str) -> str:
         current = await encode_draft_base(
             face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
         )
-        old_base, new_base = decode_base(start or current), decode_base(current)
+        old_base = decode_base(start or current)
+        new_base = decode_base(current)
         if (old_base.item, old_base.level) == (new_base.item, new_base.level):
             return current
     return start
@@ -49,14 +50,18 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
     after the time `since`. The tab gets a base without the page's text. That text stays in `origins`, and so
     reaches no disk.
     """
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields = await face.read_form(request)
-    text, start = form_field(fields, "text"), form_field(fields, "start")
+    text = form_field(fields, "text")
+    start = form_field(fields, "start")
     origin = origins.get(start) or await _current_origin(face, ref, start)
-    now, since = face.now(), form_field(fields, "since")
+    now = face.now()
+    since = form_field(fields, "since")
     with suppress(ValueError):
         text = await face.library.items.deleting.erased_words.remove_from(text, parse_cid(ref), int(since))
-    draft_id, drafts = digest((ref, text)), face.library.drafts
+    draft_id = digest((ref, text))
+    drafts = face.library.drafts
     draft = PrivateDraft(
         draft_id,
         None,
@@ -77,7 +82,8 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
         fate = "stands"
     else:
         # The page is gone, and its field with it.
-        fate, draft = "ended", replace(draft, cause=DraftCause.MIXED) if origin == start else draft
+        fate = "ended"
+        draft = replace(draft, cause=DraftCause.MIXED) if origin == start else draft
         await drafts.save(DraftForm(replace(draft, content=outcome.draft.content, fields={"to": "private"})))
     return web.json_response(
         {"text": outcome.draft.content.text, "start": start, "since": str(now), "fate": fate}

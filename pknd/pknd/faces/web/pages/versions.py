@@ -62,9 +62,13 @@ async def render_item_view(
 
 
 async def _show_history(request: web.Request) -> web.StreamResponse:
-    items, ref, page = request.app[FACE].library.items, request.match_info["item"], requested_page(request)
-    item, history = await items.show(ref, fetch=False, timeout_s=0), await items.history(ref, page)
-    paging, has_old = Paging(page, history.total), await items.has_old_versions(item)
+    items = request.app[FACE].library.items
+    ref = request.match_info["item"]
+    page = requested_page(request)
+    item = await items.show(ref, fetch=False, timeout_s=0)
+    history = await items.history(ref, page)
+    paging = Paging(page, history.total)
+    has_old = await items.has_old_versions(item)
     lost_notes: tuple[str, ...] = ()
     if has_old and item.conversation:
         # The user may have no right to drop them, which the form then says.
@@ -86,9 +90,12 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
 
     A link from the inbox has `since`. It numbers the version to compare with if the user has read none here.
     """
-    face, ref = request.app[FACE], request.match_info["item"]
-    items, editing = face.library.items, face.library.editing
-    from_ref, to_ref = request.query.get("from") or None, request.query.get("to") or None
+    face = request.app[FACE]
+    ref = request.match_info["item"]
+    items = face.library.items
+    editing = face.library.editing
+    from_ref = request.query.get("from") or None
+    to_ref = request.query.get("to") or None
     if from_ref and to_ref and from_ref.isdecimal() and to_ref.isdecimal():
         from_ref, to_ref = sorted((from_ref, to_ref), key=lambda digits: (len(digits), digits))
     item = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
@@ -134,7 +141,8 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
 
 async def _restore_version(request: web.Request) -> web.StreamResponse:
     """Make an old version the newest one."""
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     await face.read_form(request)
     published = await face.library.items.edit(ref, EditRequest(restore=True))
     return redirect_to(f"/items/{published.item}")
@@ -156,9 +164,11 @@ async def _go_to_conflicts(request: web.Request) -> web.StreamResponse:
 
 async def _merge_versions(request: web.Request) -> web.StreamResponse:
     """Settle a conflict, or merge a version, cutting or suggestion."""
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     fields = await face.read_form(request)
-    other_refs, text = tuple(form_field(fields, "merged").split()), None
+    other_refs = tuple(form_field(fields, "merged").split())
+    text = None
     if "text" in fields:
         return await _merge_from_editor(request, other_refs)
     if choice := form_field(fields, "keep"):
@@ -202,7 +212,8 @@ async def _show_conflicts(
     request: web.Request, detail: ItemDetail, merged: Merged, *, in_editor: bool = False
 ) -> web.StreamResponse:
     """Let the user settle conflicts: by a choice in each place, or in the editor."""
-    face, lines = request.app[FACE], split_lines(merged.text or "")
+    face = request.app[FACE]
+    lines = split_lines(merged.text or "")
     if in_editor or len(pairs := find_two_way_conflicts(lines)) != merged.conflicts:
         values = BLANK_VALUES | {"text": merged.text or "", "merged": " ".join(merged.merged)}
         context = await editor_context(request, values, detail, values["merged"])
@@ -212,7 +223,8 @@ async def _show_conflicts(
 
 async def _merge_from_editor(request: web.Request, other_refs: tuple[str, ...]) -> web.StreamResponse:
     """Merge versions into the text that the user wrote in the editor."""
-    face, ref = request.app[FACE], request.match_info["item"]
+    face = request.app[FACE]
+    ref = request.match_info["item"]
     item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
 
     async def save(sheet: EditorForm) -> tuple[str, Sequence[str]]:

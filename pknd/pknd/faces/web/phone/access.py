@@ -37,7 +37,9 @@ class PhoneAccess:
     def __init__(
         self, env: Environment, config: ConfigFile, make_app: Callable[[], Awaitable[web.Application]]
     ) -> None:
-        self._env, self._config, self._make_app = env, config, make_app
+        self._env = env
+        self._config = config
+        self._make_app = make_app
         self.paired = PairedBrowsers(env)
         self._host = _choose_listen_host(config.config.listen.host)
         self._runner: web.AppRunner | None = None
@@ -156,7 +158,8 @@ class PhoneAccess:
                 await self._close()
 
     async def _close(self) -> None:
-        runner, self._runner = self._runner, None
+        runner = self._runner
+        self._runner = None
         if runner is not None:
             # A phone that sleeps would never answer the end of TLS.
             for connection in runner.server.connections if runner.server else ():

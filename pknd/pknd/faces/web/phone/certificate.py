@@ -34,7 +34,8 @@ def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
     This blocks. A new certificate keeps the earlier names, so a laptop that moves between two networks
     changes it only once.
     """
-    now, names = datetime.fromtimestamp(now_ms / 1000, UTC), [_alternative_name(host) for host in hosts]
+    now = datetime.fromtimestamp(now_ms / 1000, UTC)
+    names = [_alternative_name(host) for host in hosts]
     if (stored := _read_certificate(path)) is not None:
         stored_names = list(stored.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
         if stored.not_valid_before_utc <= now < stored.not_valid_after_utc - _RENEWAL_MARGIN and set(

@@ -24,7 +24,8 @@ from pknd.storage.environment import Environment
 
 PAIRING_CODE_SECONDS = 300
 """Lifetime of a pairing code: time to find the phone, and to get past its warning."""
-_CODE_BYTES, _COOKIE_BYTES = 12, 32
+_CODE_BYTES = 12
+_COOKIE_BYTES = 32
 _LAST_SEEN_STEP_MS = 3600 * 1000
 _MAX_NAME_CHARS = 40
 
@@ -37,7 +38,8 @@ class PairedBrowsers:
         self._path = env.home / "keys" / "phones.json"
         self.port = 0
         self._phones: dict[str, Phone] = {}
-        self._code, self._expires = "", 0
+        self._code = ""
+        self._expires = 0
         self._open_requests: list[tuple[str, Callable[[], None]]] = []
         self._lock = asyncio.Lock()
         self._load()
@@ -79,7 +81,8 @@ class PairedBrowsers:
         async with self._lock:
             if not self.is_valid_code(code):
                 return None
-            cookie, now = self._env.random_bytes(_COOKIE_BYTES).hex(), self._env.now()
+            cookie = self._env.random_bytes(_COOKIE_BYTES).hex()
+            now = self._env.now()
             number = max((phone.number for phone in self.phones), default=0) + 1
             name = "".join(filter(str.isprintable, name)).strip()[:_MAX_NAME_CHARS] or "Phone"
             await self._save(self._phones | {_digest(cookie): Phone(number, name, address, now, now)})
@@ -89,7 +92,8 @@ class PairedBrowsers:
 
     async def authenticate(self, cookie: str) -> bool:
         """Tell whether a cookie belongs to a paired browser, and record the visit."""
-        key, now = _digest(cookie), self._env.now()
+        key = _digest(cookie)
+        now = self._env.now()
         async with self._lock:
             phone = self._phones.get(key)
             if phone is not None and abs(now - phone.last_seen) > _LAST_SEEN_STEP_MS:

@@ -40,10 +40,12 @@ def phone_application(face: Face, acts: Mutations) -> web.Application:
 @web.middleware
 async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Admit only same-origin requests from a paired browser. No header of a proxy gives any right."""
-    face, transport = request.app[FACE], request.transport
+    face = request.app[FACE]
+    transport = request.transport
     if transport is None:
         raise ConnectionResetError("the browser went away")
-    outer_address, remote = face.phones.outer_address, request.remote or ""
+    outer_address = face.phones.outer_address
+    remote = request.remote or ""
     if (
         outer_address is None
         and is_public(remote)
@@ -88,8 +90,10 @@ async def _show_pairing_form(request: web.Request) -> web.StreamResponse:
 
 
 async def _pair_browser(request: web.Request) -> web.StreamResponse:
-    face, code = request.app[FACE], request.match_info["code"]
-    paired, cookie = face.phones.paired, None
+    face = request.app[FACE]
+    code = request.match_info["code"]
+    paired = face.phones.paired
+    cookie = None
     # Before the form is read: a stranger may send a large one.
     if paired.is_valid_code(code):
         address = request.headers.get("Origin", f"https://{request.host}")

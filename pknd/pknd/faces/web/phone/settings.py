@@ -56,7 +56,8 @@ async def _remove_phone(request: web.Request) -> web.StreamResponse:
 
 async def _set_outer_address(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    address, config = form_field(await face.read_form(request), "address").strip(), face.social.settings
+    address = form_field(await face.read_form(request), "address").strip()
+    config = face.social.settings
     try:
         await (config.set("outer_address", address) if address else config.unset("outer_address"))
     except DomainError as error:

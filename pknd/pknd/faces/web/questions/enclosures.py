@@ -35,7 +35,8 @@ def routes() -> list[web.RouteDef]:
 
 async def _choose_note(request: web.Request) -> web.StreamResponse:
     """Preview the chosen note, or list the user's notes that match the query."""
-    face, query = request.app[FACE], request.query.get("q", "").strip()
+    face = request.app[FACE]
+    query = request.query.get("q", "").strip()
     if note := request.query.get("note", "").strip():
         return await _show_preview(request, PreviewRequest(note))
     template = "questions/notes.html" if "part" in request.query else "questions/choose_note.html"
@@ -65,7 +66,8 @@ async def _find_sendable_notes(face: Face, typed: str) -> Sequence[ItemSummary |
 async def _send_enclosure(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    answer_text, problem = form_field(fields, "text"), ""
+    answer_text = form_field(fields, "text")
+    problem = ""
     text, previewed_text = (form_field(fields, name).replace("\r\n", "\n") for name in ("enclosure", "shown"))
     if (section := form_field(fields, "section").strip()) or text != previewed_text:
         problem = "nothing was sent yet: look at the changed copy first" if form_field(fields, "send") else ""

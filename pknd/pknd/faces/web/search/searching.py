@@ -40,14 +40,17 @@ from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.records.places import name_sort_key
 from pknd.storage.store.records.trees import Folder
 
-_DEFAULT_HITS, _EXTENDED_HITS, _LIVE_HITS = 20, 100, 8
+_DEFAULT_HITS = 20
+_EXTENDED_HITS = 100
+_LIVE_HITS = 8
 _MAX_PICTURES = 3
 """Pictures are found by their names alone, and a handbook has dozens called "logo"."""
 _MAX_FOLDERS = 200
 _SearchFunction = Callable[[QueryRequest], Awaitable[QueryResult]]
 _PEOPLE_CACHE_MS = 60_000
 """Greatest age of the cached list of known people while the user types."""
-_MAX_COMMON_TAGS, _MAX_TAGS = 8, 2_000
+_MAX_COMMON_TAGS = 8
+_MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
 _DAY_MS = 24 * 3600 * 1000
 
@@ -133,7 +136,8 @@ _PERIOD_DAYS = {"week": 7, "month": 31, "year": 366}
 
 
 def _parse_params(query: Mapping[str, str]) -> _SearchParams:
-    kind, since = query.get("kind"), query.get("since")
+    kind = query.get("kind")
+    since = query.get("since")
     return _SearchParams(
         query.get("q", "").strip(),
         query.get("by") or None,
@@ -160,9 +164,12 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     if link := ITEM_LINK.fullmatch(params.words.strip("<>")):
         address = f"/items/{without_address(link[0])}{link[3] or ''}"
         return face.render(request, "pasted_link.html", address=address) if is_live else redirect_to(address)
-    kind, since = params.exact_kind, params.since_ms(face.now())
+    kind = params.exact_kind
+    since = params.since_ms(face.now())
     known_people = await face.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live else 0)
-    result, listing, has_more = None, None, False
+    result = None
+    listing = None
+    has_more = False
     scope = Scope.EVERYONE if params.everyone else Scope.LOCAL if params.local_only else Scope.HORIZON
     is_local = is_live or not params.words
     peer_names = (
@@ -339,7 +346,8 @@ async def _search_with_prefix(
     if is_live:
         return await run_query(prefix_request)
     result = await run_query(query_request)
-    last_word, mistyped = normal_form(typed.split()[-1]), {correction.word for correction in result.corrected}
+    last_word = normal_form(typed.split()[-1])
+    mistyped = {correction.word for correction in result.corrected}
     may_be_unfinished = mistyped == {last_word} if mistyped else all(hit.by_meaning for hit in result.hits)
     if may_be_unfinished and await face.finding.queries.is_word_prefix(last_word):
         completed = await run_query(prefix_request)
@@ -407,7 +415,8 @@ def _is_picture(hit: Hit) -> bool:
 
 async def _folder_choices(face: Face, params: _SearchParams) -> list[tuple[str, str]]:
     """List the folders to choose from: those at the top, and those in and above the chosen one."""
-    collections, labels = face.library.collections, dict[str, str]()
+    collections = face.library.collections
+    labels = dict[str, str]()
     teams: list[str | None] = [name for name in collections.circle_names() if params.team in (None, name)]
     paths = trail(typed_path(params.folder or TOP))[:MAX_FOLDER_DEPTH]
     tree_requests = [

@@ -12,7 +12,9 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pknd.faces.web.face import FACE, form_field
 from pknd.finding.search.unquoted_retry import final_result
 
-_MAX_HITS, _MAX_EXPERTS, _MAX_QUERY_WORDS = 4, 3, 24
+_MAX_HITS = 4
+_MAX_EXPERTS = 3
+_MAX_QUERY_WORDS = 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
 """A word without punctuation, which a query would read as operators."""
 _MENTION = re.compile(r"@\S+")
@@ -53,16 +55,15 @@ async def _complete_people(request: web.Request) -> web.StreamResponse:
 async def _find_mentions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    texts, audience, item = (
-        [*map(str, fields.getall("text", []))],
-        form_field(fields, "to"),
-        form_field(fields, "item"),
-    )
+    texts = [*map(str, fields.getall("text", []))]
+    audience = form_field(fields, "to")
+    item = form_field(fields, "item")
     return web.json_response(await face.library.items.mentions.find_spans(texts, audience, item=item))
 
 
 async def _show_question_hints(request: web.Request) -> web.StreamResponse:
-    face, services = request.app[FACE], request.app[FACE].services
+    face = request.app[FACE]
+    services = request.app[FACE].services
     if not (words := plain_query(request.query.get("q", ""))):
         return web.Response(content_type="text/html")
     result = await final_result(

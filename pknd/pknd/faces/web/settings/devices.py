@@ -100,7 +100,9 @@ async def _remove_device(request: web.Request) -> web.StreamResponse:
 
     The form confirms the plan by sending back its time.
     """
-    face, plan, failure = request.app[FACE], None, None
+    face = request.app[FACE]
+    plan = None
+    failure = None
     fields = await face.read_form(request) if request.method == "POST" else None
     form_values = {name: form_field(fields or {}, name) for name in _REMOVAL_FIELDS}
     device = find_device((await face.network.devices.devices()).devices, request.match_info["device"])

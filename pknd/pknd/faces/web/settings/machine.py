@@ -75,9 +75,11 @@ async def _show_settings(
     values |= {"name": status.name} | (form_values or {})
     circles = {values["default_audience"], *(circle.name for circle in await face.writable_circles())}
     try:
-        starts_at_login, login_problem = await run_service_command(face.home, "show"), ""
+        starts_at_login = await run_service_command(face.home, "show")
+        login_problem = ""
     except DomainError as error:
-        starts_at_login, login_problem = False, error.message
+        starts_at_login = False
+        login_problem = error.message
     return face.render(
         request,
         "machine.html",
@@ -146,7 +148,8 @@ async def _set_start_at_login(request: web.Request) -> web.StreamResponse:
 
 async def _set_backup_folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    folder, config = form_field(await face.read_form(request), "backup_folder").strip(), face.social.settings
+    folder = form_field(await face.read_form(request), "backup_folder").strip()
+    config = face.social.settings
     try:
         await (config.set("backup_folder", folder) if folder else config.unset("backup_folder"))
     except DomainError as error:

@@ -83,7 +83,8 @@ class NextHome:
                 await asyncio.to_thread(file.seek, 0)
                 header = await asyncio.to_thread(read_header, file)
             await self.cancel()
-            self._upload_folder, self.backup = folder, header
+            self._upload_folder = folder
+            self.backup = header
         except OSError as error:
             raise _to_domain_error(error) from None
         finally:
@@ -93,7 +94,8 @@ class NextHome:
     def begin(self, restore: RestoreRequest) -> None:
         """Start the restore in the background, unless one is running."""
         if self.progress is None:
-            self.progress, self.failure = (0, 0, "checking"), None
+            self.progress = (0, 0, "checking")
+            self.failure = None
             self._tasks.begin(self._replace_home(restore))
 
     async def cancel(self) -> None:
@@ -115,7 +117,10 @@ class NextHome:
         await self._env.store.write(WEB_RESTORE_REPORT.remove)
 
     async def _drop_upload(self) -> None:
-        folder, self._upload_folder, self.backup, self.failure = self._upload_folder, None, None, None
+        folder = self._upload_folder
+        self._upload_folder = None
+        self.backup = None
+        self.failure = None
         await _delete_folder(folder)
 
     def _make_scratch(self) -> Path:
@@ -132,14 +137,16 @@ class NextHome:
                 if restore.source != "computer" and failure.code != "wrong-words":
                     # The tab may be closed by now, and a later visitor must not find the right words.
                     restore = replace(restore, secret="")
-                self.progress, self.failure = None, (restore, failure)
+                self.progress = None
+                self.failure = (restore, failure)
                 return
         await self._drop_upload()
         self._stop_daemon()
 
     def _build_home(self, restore: RestoreRequest, web_secret: bytes, port: int) -> None:
         """Make the home, and mark it as the next. This blocks, and has an event loop of its own."""
-        env, scratch = self._env, self._make_scratch()
+        env = self._env
+        scratch = self._make_scratch()
         home = Home(scratch / "home")
         report: dict[str, object] = {"way": restore.source, "replaces": restore.is_home_in_use}
 
@@ -174,7 +181,8 @@ class NextHome:
 
         if self._upload_folder is None or self.backup is None:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose the backup again")
-        env, seed = self._env, _owner_seed(restore.secret, self.backup) if restore.new_key else None
+        env = self._env
+        seed = _owner_seed(restore.secret, self.backup) if restore.new_key else None
         unpacked = unpack_backup(
             Home(env.home),
             self._upload_folder / _UPLOAD_NAME,

@@ -36,8 +36,10 @@ def routes() -> list[web.RouteDef]:
 
 async def _show_recovery_words(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, identity = await face.read_form(request), face.library.identity
-    words, typed_words = (await identity.recovery_words()).split(), form_field(fields, "words").lower()
+    fields = await face.read_form(request)
+    identity = face.library.identity
+    words = (await identity.recovery_words()).split()
+    typed_words = form_field(fields, "words").lower()
     if "words" not in fields:
         return face.render(request, "recovery.html", recovery=words)
     if "".join(char if char.isalpha() else " " for char in typed_words).split() != words:
@@ -60,7 +62,8 @@ async def _download_backup(request: web.Request) -> web.StreamResponse:
 async def _download_export(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    everybody, team = bool(form_field(fields, "everybody")), form_field(fields, "team") or None
+    everybody = bool(form_field(fields, "everybody"))
+    team = form_field(fields, "team") or None
     async with _scratch_folder(face) as folder:
         export_folder = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
         export_request = ExportRequest(str(export_folder), everybody, circle=team)

@@ -50,7 +50,8 @@ async def _render_form(
     last_attempt: RestoreRequest | None = None,
     failure: DomainError | None = None,
 ) -> web.StreamResponse:
-    face, backup = request.app[FACE], request.app[NEXT_HOME].backup if source == "backup" else None
+    face = request.app[FACE]
+    backup = request.app[NEXT_HOME].backup if source == "backup" else None
     me = await face.library.identity.identity()
     return face.render(
         request,
@@ -83,7 +84,8 @@ async def _cancel_restore(request: web.Request) -> web.StreamResponse:
 
 
 async def _begin_restore(request: web.Request) -> web.StreamResponse:
-    face, source = request.app[FACE], request.match_info["way"]
+    face = request.app[FACE]
+    source = request.match_info["way"]
     fields = await face.read_form(request)
     new_key = bool(form_field(fields, "new_key"))
     restore = RestoreRequest(
@@ -99,7 +101,8 @@ async def _begin_restore(request: web.Request) -> web.StreamResponse:
 
 async def _show_state(request: web.Request) -> web.StreamResponse:
     """Show the progress or the failure. After a success, the daemon's next run answers with the report."""
-    face, next_home = request.app[FACE], request.app[NEXT_HOME]
+    face = request.app[FACE]
+    next_home = request.app[NEXT_HOME]
     if next_home.progress:
         return face.render(request, "welcome/progress.html", status=202, progress=next_home.progress)
     if next_home.failure:
@@ -114,7 +117,8 @@ async def _show_state(request: web.Request) -> web.StreamResponse:
 
 
 async def _finish_restore(request: web.Request) -> web.StreamResponse:
-    face, warnings = request.app[FACE], []
+    face = request.app[FACE]
+    warnings = []
     if form_field(await face.read_form(request), "login"):
         warnings += await try_install_service(face.home)
     report = await request.app[NEXT_HOME].report()

@@ -48,7 +48,8 @@ async def _keep_private(request: web.Request) -> web.StreamResponse:
 
 async def _remove_from_review(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    services, ref = face.services, form_field(await face.read_form(request), "ref")
+    services = face.services
+    ref = form_field(await face.read_form(request), "ref")
     match request.match_info["kind"]:
         case "person":
             await services.social.people.untrust(ref)

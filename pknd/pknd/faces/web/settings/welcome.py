@@ -51,7 +51,8 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _show_welcome(request: web.Request) -> web.StreamResponse:
-    face, choice = request.app[FACE], request.query.get("way", "")
+    face = request.app[FACE]
+    choice = request.query.get("way", "")
     if not await face.library.identity.needs_name():
         return redirect_to("/")
     if choice in ("team", "notes"):
@@ -62,10 +63,8 @@ async def _show_welcome(request: web.Request) -> web.StreamResponse:
 async def _show_join_form(request: web.Request) -> web.StreamResponse:
     """Show the form for joining, filled in if an invitation file was opened. This dials nobody."""
     face = request.app[FACE]
-    form_values, invitation = (
-        await _form_defaults(face),
-        face.opened_invitations.get(request.query.get("offer", "")),
-    )
+    form_values = await _form_defaults(face)
+    invitation = face.opened_invitations.get(request.query.get("offer", ""))
     if invitation is None:
         return _render_form(request, "join", form_values)
     try:

@@ -48,7 +48,8 @@ def routes() -> list[web.RouteDef]:
 
 async def _show_circles(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    known_people, listing = await face.known_people(), await face.social.circles.circles()
+    known_people = await face.known_people()
+    listing = await face.social.circles.circles()
     return face.render(
         request,
         "circles.html",
@@ -81,7 +82,8 @@ async def _show_circle_home(
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
     is_start_page = face.only_team() == circle.name
-    shelf, tree_request = face.library.shelf, TreeRequest(circle.name)
+    shelf = face.library.shelf
+    tree_request = TreeRequest(circle.name)
     since = await shelf.previous_visit(circle.name, record_visit=is_seen_by_user(request))
     news = since and await recent_change_lines(face, tree_request, limit=_MAX_NEWS, since=since)
     questions = await urgent_questions(face, None if is_start_page else circle.name)
@@ -111,10 +113,8 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
     face = request.app[FACE]
     if (response := await _render_if_departed(request)) is not None:
         return response
-    known_people, circle = (
-        await face.known_people(),
-        await face.social.circles.circle(request.query.get("name", "")),
-    )
+    known_people = await face.known_people()
+    circle = await face.social.circles.circle(request.query.get("name", ""))
     if not circle.joined:
         return redirect_to(_circle_address(circle.name))
     circles = {joined_circle.name: joined_circle for joined_circle in await face.joined_circles(counted=True)}
@@ -144,7 +144,8 @@ async def _render_if_departed(request: web.Request) -> web.StreamResponse | None
 
     Return None unless the user was in the circle and has no offer to come back.
     """
-    face, name = request.app[FACE], request.query.get("name", "")
+    face = request.app[FACE]
+    name = request.query.get("name", "")
     view = face.social.people.view
     if not (left_circles := match_circles(view.left_circles, view, name)) or match_circles(
         view.circles, view, name
@@ -196,7 +197,8 @@ def _circle_address(name: str, subpath: str = "") -> str:
 async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    name, action = form_field(fields, "name"), request.match_info["act"]
+    name = form_field(fields, "name")
+    action = request.match_info["act"]
     people = tuple(person for person in fields.getall("person", ()) if isinstance(person, str))
     circle_request = CircleRequest(
         people,

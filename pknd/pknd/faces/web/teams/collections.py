@@ -27,7 +27,9 @@ from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.library.editing.moves import no_such_folder_error
 from pknd.storage.store.records.trees import Folder
 
-_MAX_LISTED_ENTRIES, _CHANGES_PER_PAGE, _MAX_NAMED_UNMOVED = 100, 50, 10
+_MAX_LISTED_ENTRIES = 100
+_CHANGES_PER_PAGE = 50
+_MAX_NAMED_UNMOVED = 10
 _MAX_POSITIONS = 500
 """Most neighbours that the move form offers as positions."""
 _FETCH_SECONDS = 2.0
@@ -112,7 +114,9 @@ async def _show_recent_changes(request: web.Request) -> web.StreamResponse:
 
 async def _show_move_form(request: web.Request, **context: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    known_people, collections, item = await face.known_people(), face.library.collections, None
+    known_people = await face.known_people()
+    collections = face.library.collections
+    item = None
     tree_request = folder_request(request.query, known_people)
     if ref := request.query.get("item"):
         item = await face.library.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
@@ -162,14 +166,16 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
 
     A drag names the view that it was made in, and gets JSON as its reply.
     """
-    face, item = request.app[FACE], request.query.get("item")
+    face = request.app[FACE]
+    item = request.query.get("item")
     form = expand_destination(await face.read_form(request))
     if form_field(form, "to") not in ("", form_field(form, "circle")):
         # The form goes on to the plan, which is closed to phones.
         plan_url = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
         return web.Response(status=307, headers={"Location": plan_url})
     known_people = await face.known_people()
-    tree_request, collections = folder_request(request.query, known_people), face.library.collections
+    tree_request = folder_request(request.query, known_people)
+    collections = face.library.collections
     side, _, neighbour = form_field(form, "position").partition(":")
     move = MoveRequest(
         None,

@@ -37,8 +37,10 @@ class BulkRun:
     def __init__(
         self, heading: str, on_finish: FinishHandler, total: int, unmoved: Sequence[UnmovedItem] = ()
     ) -> None:
-        self.heading, self.on_finish = heading, on_finish
-        self.progress, self.unmoved = Progress(0, total), list(unmoved)
+        self.heading = heading
+        self.on_finish = on_finish
+        self.progress = Progress(0, total)
+        self.unmoved = list(unmoved)
 
     async def track_steps(self, steps: AsyncGenerator[object, None]) -> None:
         async with aclosing(steps):
@@ -83,7 +85,10 @@ async def _writable_tree(request: web.Request) -> TreeView:
 
 
 async def _create_folder(request: web.Request) -> web.StreamResponse:
-    face, tree, name, refusal = request.app[FACE], await _writable_tree(request), "", None
+    face = request.app[FACE]
+    tree = await _writable_tree(request)
+    name = ""
+    refusal = None
     if request.method == "POST":
         name = form_field(await face.read_form(request), "name")
         try:
@@ -110,7 +115,8 @@ async def _trash_folder(request: web.Request) -> web.StreamResponse:
 
     The confirmation does not count if the folder has other pages by then.
     """
-    face, tree = request.app[FACE], await _writable_tree(request)
+    face = request.app[FACE]
+    tree = await _writable_tree(request)
     confirmed_digest = (
         form_field(await face.read_form(request), "shown") if request.method == "POST" else None
     )
@@ -126,7 +132,8 @@ async def _trash_folder(request: web.Request) -> web.StreamResponse:
             shown=plan_digest,
             has_changed=confirmed_digest is not None,
         )
-    label, tree_request = tree.folder.label, folder_request(request.query, await face.known_people())
+    label = tree.folder.label
+    tree_request = folder_request(request.query, await face.known_people())
     run = BulkRun(
         f"Moving {label} to the trash",
         partial(_report_outcome, f"“{label}” went to the trash", tree_request),
@@ -159,7 +166,9 @@ def begin_bulk_run(request: web.Request, run: BulkRun, steps: AsyncGenerator[obj
 
 
 async def _show_progress(request: web.Request) -> web.StreamResponse:
-    face, runs, key = request.app[FACE], request.app[_RUNS], request.query.get("key", "")
+    face = request.app[FACE]
+    runs = request.app[_RUNS]
+    key = request.query.get("key", "")
     if key not in runs:
         return redirect_to("/trash")
     run, task = runs[key]

@@ -54,7 +54,8 @@ async def preview_readable_items(
 
 async def _invite_or_connect(request: web.Request) -> web.StreamResponse:
     """Make or accept an invitation. A personal one waits for the user's choice about their earlier notes."""
-    face, handler = request.app[FACE], _create_invitation if request.path == "/invitations" else _connect
+    face = request.app[FACE]
+    handler = _create_invitation if request.path == "/invitations" else _connect
     fields = await face.read_form(request)
     makes_friend = (
         not form_field(fields, "circle")
@@ -75,7 +76,8 @@ async def _invite_or_connect(request: web.Request) -> web.StreamResponse:
 async def _create_invitation(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     face = request.app[FACE]
     name = " ".join(form_field(fields, "name").split()) or None
-    minutes, circle = _VALIDITY_MINUTES.get(form_field(fields, "lasts")), form_field(fields, "circle") or None
+    minutes = _VALIDITY_MINUTES.get(form_field(fields, "lasts"))
+    circle = form_field(fields, "circle") or None
     invitation = await face.network.invitations.invite(
         InviteRequest(minutes, name, circle=circle, reader=form_field(fields, "role") == "reader")
     )
@@ -83,7 +85,8 @@ async def _create_invitation(request: web.Request, fields: Mapping[str, Any]) ->
 
 
 async def _find_invitation(request: web.Request) -> tuple[Invitation, InvitationMessage]:
-    services, number = request.app[FACE].services, int(request.match_info["number"])
+    services = request.app[FACE].services
+    number = int(request.match_info["number"])
     invitations = (await services.network.invitations.list_invitations()).invitations
     invitation = next((candidate for candidate in invitations if candidate.number == number), None)
     if invitation is None:

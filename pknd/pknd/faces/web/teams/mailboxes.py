@@ -34,7 +34,8 @@ def has_mailbox(link: str) -> bool:
 async def mailbox_form(
     request: web.Request, values: Mapping[str, str], failure: DomainError | None = None
 ) -> web.StreamResponse:
-    face, form_values = request.app[FACE], {name: values.get(name, "") for name in _REPEATED_FIELDS}
+    face = request.app[FACE]
+    form_values = {name: values.get(name, "") for name in _REPEATED_FIELDS}
     form_values["place"] = _URL_CREDENTIALS.sub("://", form_values["place"])
     mailbox = circle = None
     if not (form_values["link"] or form_values["restores"]):
@@ -60,11 +61,10 @@ async def _show_mailbox(request: web.Request) -> web.StreamResponse:
 
 async def _handle_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    fields, mailboxes = await face.read_form(request), face.services.mailboxes
-    form_values, action = (
-        {name: form_field(fields, name).strip() for name in _REPEATED_FIELDS},
-        form_field(fields, "act"),
-    )
+    fields = await face.read_form(request)
+    mailboxes = face.services.mailboxes
+    form_values = {name: form_field(fields, name).strip() for name in _REPEATED_FIELDS}
+    action = form_field(fields, "act")
     place = MailboxPlace(form_values["place"], form_values["user"], form_field(fields, "password"))
     is_confirmed = form_field(fields, "sure") == "yes"
     try:

@@ -18,8 +18,10 @@ from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 
 _MAX_STRANGERS = 20
-_MAX_TOP_TAGS, _MAX_RECENT_CHANGES = 5, 6
-_MAX_NEWEST_ITEMS, _MAX_RECENT_FRIENDS = 6, 12
+_MAX_TOP_TAGS = 5
+_MAX_RECENT_CHANGES = 6
+_MAX_NEWEST_ITEMS = 6
+_MAX_RECENT_FRIENDS = 12
 
 
 def routes() -> list[web.RouteDef]:
@@ -145,7 +147,8 @@ async def _trust_person(request: web.Request) -> web.StreamResponse:
 async def _handle_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
-    people, ref = face.social.people, request.match_info["person"]
+    people = face.social.people
+    ref = request.match_info["person"]
     match request.match_info["act"]:
         case "untrust":
             await people.untrust(ref)
@@ -160,7 +163,8 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
 
 async def _newest_friend_notes(face: Face, friends: list[Person]) -> list[ItemSummary]:
     """List the friends' latest notes outside of teams."""
-    teams, items = face.library.collections.circle_names(), list[ItemSummary]()
+    teams = face.library.collections.circle_names()
+    items = list[ItemSummary]()
     for audience in ("trusted", "public") if teams else (None,):
         for friend in friends:
             list_filter = ListFilter(

@@ -114,7 +114,8 @@ class TextIndexer:
 
     async def run(self) -> None:
         """Index waiting texts and comments for as long as the daemon runs."""
-        store, loop = self._env.store, asyncio.get_running_loop()
+        store = self._env.store
+        loop = asyncio.get_running_loop()
         wakeup = store.changes.wakeup(Topic.UNINDEXED)
         threads = background_threads(1, "pkn-index")
         try:
@@ -151,7 +152,8 @@ class TextIndexer:
         return compute_changes([self._extract_text(document) for document in documents])
 
     def _extract_text(self, document: PendingDocument) -> PendingDocument:
-        payload, kind = document.file_to_extract, document_of(document.record)
+        payload = document.file_to_extract
+        kind = document_of(document.record)
         if payload is None or kind is None:
             return document
         try:

@@ -98,13 +98,15 @@ def merge_comment_matches(
         return list(hits), {}
     by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
     by_id = {hit.stored.record.id: hit for hit in hits}
-    colleagues, reasons = view.colleagues, CollisionCheck(query)
+    colleagues = view.colleagues
+    reasons = CollisionCheck(query)
     ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
     for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_ITEMS):
         head = _visible_head(db, item, item_filter)
         if head is None or (comment := _load_if_matching(db, best, query)) is None:
             continue
-        body, lang = cast(Comment, comment.record.body), analysed_as(body_of(head.record))
+        body = cast(Comment, comment.record.body)
+        lang = analysed_as(body_of(head.record))
         if not reasons.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
             continue
         existing_hit = by_id.get(head.record.id)
@@ -145,7 +147,8 @@ def _group_by_item(
         if distance is None or time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
             continue
         trust_factor = comment_share(distance, view.weights.get(author), rank_weights)
-        score, has_all_words = scores[rowid].score * trust_factor, scores[rowid].has_all_words
+        score = scores[rowid].score * trust_factor
+        has_all_words = scores[rowid].has_all_words
         introducer = None if audience in view.circles else view.introducers.get(author)
         by_item[Cid(item)].append(ScoredComment(rowid, score, trust_factor, has_all_words, introducer))
     for comments in by_item.values():

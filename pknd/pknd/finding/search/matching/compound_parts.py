@@ -58,7 +58,8 @@ class CompoundFinder:
         ][:MAX_QUERY_WORDS]
         if not terms or len(index.documents_with_all(term.stems for term in query.content_terms)) >= limit:
             return None
-        word_list, widened_query = index.own_vocabulary() or self._long_words(db), query
+        word_list = index.own_vocabulary() or self._long_words(db)
+        widened_query = query
         for term in terms:
             words = [*islice(_find_compounds(word_list, term.word, compounding_langs, index), _MAX_COMPOUNDS)]
             if stems := index.indexed_stems(stems_of_words(words, compounding_langs) - term.stems):
@@ -87,10 +88,8 @@ def _find_compounds(word_list: str, word: str, langs: Collection[str], index: In
         end = 0
         while (position := word_list.find(part, end)) >= 0:
             end = word_list.index("\n", position)
-            before, after = (
-                word_list[word_list.rindex("\n", 0, position) + 1 : position],
-                word_list[position + len(part) : end],
-            )
+            before = word_list[word_list.rindex("\n", 0, position) + 1 : position]
+            after = word_list[position + len(part) : end]
             other_parts = [
                 side for side in (before, "" if _INFLECTION_ENDING.fullmatch(after) else after) if side
             ]
@@ -132,10 +131,8 @@ def find_compound_hits(
     widened_scores = RankedMatches(
         db, widened_query, statistics_of(db, widened_query, index), index
     ).scores_of(compound_docs)
-    scores, best_score = (
-        {hit.stored.rowid: hit.text_score for hit in hits},
-        max(widened_scores.values(), default=1.0),
-    )
+    scores = {hit.stored.rowid: hit.text_score for hit in hits}
+    best_score = max(widened_scores.values(), default=1.0)
     share = _PART_SCORE_SHARE * min(
         [1.0, *(scores[doc] / best_score for doc in whole_word_docs & scores.keys())]
     )

@@ -133,7 +133,8 @@ def _find_phrasal_verb(
     if parts is None or not (stems := whole_stems(parts[1], "en")[:1]):
         return None
     pattern = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
-    docs, chars_read = [], 0
+    docs = []
+    chars_read = 0
     for doc in reversed(index.documents_with_any(stems)[-_MAX_READ_TEXTS:].tolist()):
         stored = get_by_rowid(db, doc)
         if stored is not None and isinstance(item := stored.record.body, Item):
@@ -185,10 +186,8 @@ def _score_as_joined(
                 occurrences = vector.stems.count(stem_pair)
                 in_title = stem_pair in packed_stems(whole_stems(item.title, item.lang or ""))
             else:
-                occurrences, in_title = (
-                    int(doc in compound.docs),
-                    compound.pattern.search(item.title) is not None,
-                )
+                occurrences = int(doc in compound.docs)
+                in_title = compound.pattern.search(item.title) is not None
             # The parts stay, since they may be words of the query too.
             vector = vector._replace(
                 stems=vector.stems + packed_stems([min(word_stems(compound.word, ()))] * occurrences)

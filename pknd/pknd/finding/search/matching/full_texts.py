@@ -47,9 +47,11 @@ def rescore_by_full_texts(
 
     `doubted` are authors caught publishing a false sketch. Their items are not rescored.
     """
-    bytes_left, vectors = MAX_TOTAL_BYTES, dict[int, TermVector]()
+    bytes_left = MAX_TOTAL_BYTES
+    vectors = dict[int, TermVector]()
     for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
-        record, item = hit.stored.record, body_of(hit.stored.record)
+        record = hit.stored.record
+        item = body_of(hit.stored.record)
         # Skip bookmarks, since they are also found by the words of their web page.
         size = (
             0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size

@@ -74,7 +74,8 @@ class CollisionCheck:
 
     def _item_has_word(self, db: sqlite3.Connection, stored: StoredRecord, text: str) -> bool:
         item = indexed_item(db, stored)
-        lang, passages = analysed_as(item), None
+        lang = analysed_as(item)
+        passages = None
         if index_data := vector_and_passages(db, stored):
             vector, index = index_data
             if is_indexed_text(text, starts := index.unpack()):

@@ -34,7 +34,8 @@ class HiddenLeadsCache:
             return IndexReader(db)
         mask, documents, length, languages = self._remainder(db, view)
         if visible_docs := db.execute(_VISIBLE_LEAD_DOCS_SQL).fetchall():
-            mask, languages = mask.copy(), languages.copy()
+            mask = mask.copy()
+            languages = languages.copy()
         for doc, doc_length, lang in visible_docs:
             if not mask[doc]:
                 mask[doc] = True

@@ -107,7 +107,9 @@ class Matcher:
         embedding: QueryEmbedding | None = None,
     ) -> MatchResult:
         """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
-        db, text_of, query = self.db, self.text_of, parsed_query.query
+        db = self.db
+        text_of = self.text_of
+        query = parsed_query.query
         match_by_words = partial(
             Matcher._match_by_words,
             parsed_query=parsed_query,
@@ -146,13 +148,18 @@ class Matcher:
         self, parsed_query: ParsedQuery, filters: ItemFilter, limit: int, *, rescore: bool, in_comments: bool
     ) -> MatchResult:
         """Match by words alone. The hits are in no order."""
-        db, index, text_of, view, query = self.db, self.index, self.text_of, self.view, parsed_query.query
+        db = self.db
+        index = self.index
+        text_of = self.text_of
+        view = self.view
+        query = parsed_query.query
         filters = replace(filters, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.excluded)
         doubted = view.doubted_authors if view else frozenset()
         ranker = partial(self._make_ranker(), statistics=statistics, wanted=filters, limit=limit)
         query_ranker = partial(ranker, query)
-        hits, compound_hits = query_ranker(), {}
+        hits = query_ranker()
+        compound_hits = {}
         comments: CommentsByItem = {}
         if rescore:
             hits = rescore_by_full_texts(

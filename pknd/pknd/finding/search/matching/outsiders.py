@@ -30,7 +30,8 @@ class OutsiderRanker:
 
     def adjust_rank(self, rank: Rank, stored: StoredRecord, supplier: AuthorId | None = None) -> Rank:
         """Adjust a hit's rank if its author is beyond the horizon. `supplier` has just sent the hit."""
-        record, view = stored.record, self.view
+        record = stored.record
+        view = self.view
         if record.author in view.search_distances or record.audience in view.circles:
             return rank
         if supplier not in view.search_distances and (copy := copy_of(self.db, record.item_id)):

@@ -46,7 +46,8 @@ def parse_request(
         return matcher.parse_query(query_text, filters, request.limit, as_typed=request.as_typed), filters
     except BadQuery as error:
         if isinstance(error, EmptyQuery) and (filter_values := filters_as_typed(request, typed)):
-            message, listing = "there are filters but no words to search for", Step.FILTER_ITEMS
+            message = "there are filters but no words to search for"
+            listing = Step.FILTER_ITEMS
             raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filter_values)) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
 

@@ -217,10 +217,8 @@ def parse_and_expand(
     corrections = _pick_corrections(query, whole_words) if may_correct else ()
     for typo in corrections:
         alternatives = {typo.word: parse_query(typo.instead, langs).stems}, [typo.instead]
-        query, widened_query = (
-            query.also_matching(*alternatives),
-            widened_query and widened_query.also_matching(*alternatives),
-        )
+        query = query.also_matching(*alternatives)
+        widened_query = widened_query and widened_query.also_matching(*alternatives)
     return ParsedQuery(
         query,
         split_compounds,

@@ -75,7 +75,8 @@ class Ratings:
 
     def set_batch(self, docs: Collection[int]) -> None:
         """Set the documents that will be checked for ratings next, so that one lookup covers them all."""
-        self._batch, self._rated_in_batch = docs, None
+        self._batch = docs
+        self._rated_in_batch = None
 
     def may_be_rated(self, doc: int) -> bool:
         """Tell whether a person within the horizon may have rated `doc`.

@@ -81,7 +81,8 @@ class ExclusionCache:
         nothing to exclude, or if too few documents would remain.
         """
         # Compare the change counter, not the number of documents, which an edit need not change.
-        change_count, cached = index_change_count(db), self._cached
+        change_count = index_change_count(db)
+        cached = self._cached
         if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
             return cached[3]
         excluded = _compute_excluded(db, self._catalogue, near, withheld)
@@ -103,7 +104,9 @@ def _compute_excluded(
     public = catalogue.readable_subset(db, lambda group: is_from_stranger(group) and not group.scope)
     sealed = catalogue.readable_subset(db, lambda group: bool(group.scope) and is_from_stranger(group))
     mask = public.mask | sealed.mask
-    public_count, public_length, length = int(public.mask.sum()), public.length, public.length + sealed.length
+    public_count = int(public.mask.sum())
+    public_length = public.length
+    length = public.length + sealed.length
     withheld_rows = select_in(db, "SELECT doc, length, public FROM document WHERE doc IN", list(withheld))
     for doc, doc_length, is_public in cast(Iterator[_Row], withheld_rows):
         if not mask[doc]:

@@ -74,7 +74,8 @@ class ItemTextReader:
         return self._read(db, stored, in_full=False)
 
     def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
-        item, max_bytes = stored.record.body, MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
+        item = stored.record.body
+        max_bytes = MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
         if (recognised := searchable_words(db, stored.record)).paragraphs:
             return _recognised_text(db, stored, recognised)
         extracted = document_of(stored.record) and document_text(

@@ -44,7 +44,8 @@ class WordOrderBooster:
     """Score booster for items that contain a query exactly as typed, in their title or their text."""
 
     def __init__(self, query: Query, statistics: Statistics) -> None:
-        self._query, self._statistics = query, statistics
+        self._query = query
+        self._statistics = statistics
         self._pattern = as_typed_pattern(query)
         self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
         self._only_stop_words = all(map(stop_languages, query.words))
@@ -57,7 +58,8 @@ class WordOrderBooster:
 
     def boost_for(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> float:
         """Return the amount to add to an item's text score for containing the query as typed, or 0."""
-        item, pattern = body_of(stored.record), self._pattern
+        item = body_of(stored.record)
+        pattern = self._pattern
         if not pattern.hashes:
             return 0.0
         if pattern.hashes in word_hashes(item.title) and pattern.occurs_in(item.title):
@@ -123,7 +125,8 @@ class WordOrderBooster:
         self, db: sqlite3.Connection, index: IndexReader, known_docs: set[int]
     ) -> set[int]:
         """Pick the documents that may have the query's words in a row, from `known_docs` and the index."""
-        query, hashes = self._query, self._pattern.hashes
+        query = self._query
+        hashes = self._pattern.hashes
         if self._is_phrase or not self._order_matters:
             return known_docs if self._order_matters else set()
         terms = [term.stems for term in (*query.terms, *query.excluded) if not stop_languages(term.word)]

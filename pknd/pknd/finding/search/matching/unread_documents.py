@@ -70,7 +70,8 @@ class PendingDocument:
     @property
     def file_to_extract(self) -> Payload | None:
         """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
-        item, needs_extraction = self.record.body, self.is_on_disk and self.extracted is None
+        item = self.record.body
+        needs_extraction = self.is_on_disk and self.extracted is None
         return (
             item.payload if isinstance(item, Item) and needs_extraction and document_of(self.record) else None
         )
@@ -121,7 +122,8 @@ def _load_batch(
         (json.dumps([*docs]), only_these, BATCH_DOCUMENTS),
     )
     documents: list[PendingDocument] = []
-    size, doubted_authors = 0, all_doubted_authors(db)
+    size = 0
+    doubted_authors = all_doubted_authors(db)
     for doc, outdated, public, is_fully_indexed, is_on_disk in rows.fetchall():
         stored = get_by_rowid(db, doc)
         if stored is None:
@@ -140,7 +142,8 @@ def _load_batch(
         )
         # Each further part of a long scan must not extract the file again.
         if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
-            earlier_extraction, is_final = scan, scan.problem in SCAN_PROBLEMS
+            earlier_extraction = scan
+            is_final = scan.problem in SCAN_PROBLEMS
         doubted = stored.record.author in doubted_authors
         documents.append(
             PendingDocument(

@@ -61,7 +61,8 @@ def split_sentences(text: str, strip_markup: Callable[[str], str]) -> Iterator[S
 
 
 def _find_sentence_end(text: str, start: int) -> int:
-    min_end, end = start + _MIN_SENTENCE_CHARS, start + _MAX_SENTENCE_CHARS
+    min_end = start + _MIN_SENTENCE_CHARS
+    end = start + _MAX_SENTENCE_CHARS
     if match := _SENTENCE_END.search(text, min_end, end):
         end = match.end()
     elif end < len(text):
@@ -132,7 +133,8 @@ async def embed_next_batch(store: Store, model: Model) -> None:
 
 def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
     queue = embeddings.next_queued(db, _BATCH_DOCUMENTS)
-    documents, size = [], 0
+    documents = []
+    size = 0
     for queued in queue:
         if queued.stage != queue[0].stage or size >= _BATCH_CHARS:
             break

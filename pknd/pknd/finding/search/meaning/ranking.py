@@ -97,7 +97,9 @@ class QueryEmbedding:
         `doubted` are authors caught publishing a false sketch. Their items are not added, since their
         excerpts may be false too.
         """
-        self._cosines, self.score_parts, self._blend = {}, {}, None
+        self._cosines = {}
+        self.score_parts = {}
+        self._blend = None
         keyword_docs = {hit.stored.rowid for hit in hits}
         nearest = self._find_nearest(db, RankedMatches(db, query, statistics, index), filters, limit)
         added = ranker(
@@ -195,7 +197,8 @@ class QueryEmbedding:
             marked = {keyword_passage.text[start:end].casefold() for start, end in keyword_passage.marks}
             if query.phrases or not self.is_long or len(marked) >= _ANSWERING_WORD_SHARE * len(query.terms):
                 return keyword_passage
-        item, starts = stored.record.body, self._offsets_to_best_sentence(db, stored.rowid)
+        item = stored.record.body
+        starts = self._offsets_to_best_sentence(db, stored.rowid)
         if not starts or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
             return keyword_passage
         passage = passage_at(without_title_heading(text, item.title), starts, item, query)
@@ -210,7 +213,8 @@ class QueryEmbedding:
 
         Return the text offsets of that passage's sentences, from the first up to and including this one.
         """
-        vectors, width = self.index.load_vectors(db, [doc]).get(doc), self.index.width
+        vectors = self.index.load_vectors(db, [doc]).get(doc)
+        width = self.index.width
         if vectors is None or len(vectors) < 2:
             return []
         rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_dtype(width))

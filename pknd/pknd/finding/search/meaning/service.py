@@ -150,7 +150,8 @@ class MeaningSearch:
         return model if is_measured else None
 
     async def state(self) -> MeaningState:
-        setting, session = self._config.config.meaning, self._session
+        setting = self._config.config.meaning
+        session = self._session
         if setting == OFF:
             return MeaningState(OFF, 0, 0)
         ready = session is not None and session.model is not None

@@ -40,7 +40,8 @@ class ModelSession:
         self._store = store
         self._proxy = proxy
         self._has_room = has_room
-        self._work_wakeup, self._retry_wakeup = store.changes.wakeup(Topic.UNEMBEDDED), Wakeup()
+        self._work_wakeup = store.changes.wakeup(Topic.UNEMBEDDED)
+        self._retry_wakeup = Wakeup()
         self._backoff = _MIN_BACKOFF_SECONDS
         self._failure: ModelError | None = None
         self._load_finished = asyncio.Event()
@@ -111,7 +112,9 @@ class ModelSession:
             # Only a model that works replaces the vectors of another.
             choose_model = partial(embeddings.choose_model, fingerprint=model.index.fingerprint)
             await self._store.write(choose_model, large=True)
-            self.model, self.problem, self._failure = model, None, None
+            self.model = model
+            self.problem = None
+            self._failure = None
             self._load_finished.set()
             await self._run_embedding_loop(model)
         finally:
@@ -122,7 +125,8 @@ class ModelSession:
         while self._failure is None:
             await asyncio.to_thread(self._store.read_blocking, model.index.refresh)
             if not await self._store.read(embeddings.has_queued):
-                self.problem, self._backoff = None, _MIN_BACKOFF_SECONDS
+                self.problem = None
+                self._backoff = _MIN_BACKOFF_SECONDS
                 self._store.changes.notify(Topic.EMBEDDED)
                 await self._work_wakeup.wait()
             elif await self._has_room():

@@ -46,7 +46,8 @@ def find_unchanged_passages(
             old_sentences,
             PassageEmbedding(vectors[number * width :][:width], rows["signs"][positions]),
         )
-    texts, unchanged = [text for _, text in new], {}
+    texts = [text for _, text in new]
+    unchanged = {}
     for position, (start, text) in enumerate(new):
         if text in by_first_sentence:
             old_sentences, passage = by_first_sentence[text]

@@ -69,7 +69,9 @@ class VectorIndex:
     def load_vectors(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
         """Return each document's unit vectors: first that of its summary, then one for each passage."""
         stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
-        vectors, by_doc, start = self._unpack_vectors(stored.values()), {}, 0
+        vectors = self._unpack_vectors(stored.values())
+        by_doc = {}
+        start = 0
         for doc, blob in stored.items():
             by_doc[doc] = vectors[start : (start := start + len(blob) // self.width)]
         return by_doc
@@ -82,7 +84,8 @@ class VectorIndex:
         """Yield batches of documents, those nearest to `vector` first. Some may have been deleted."""
         self.refresh(db)
         with self._lock:
-            docs, signs = self._docs, self._signs
+            docs = self._docs
+            signs = self._signs
         distances = np.zeros(len(docs), np.uint16)
         for row, word in zip(signs, _pack_signs(vector[None]), strict=True):
             distances += np.bitwise_count(row ^ word)
@@ -103,7 +106,8 @@ class VectorIndex:
         with self._lock:
             if self._row_count > index_totals(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
                 self._clear()
-            docs, signs = [self._docs], [self._signs]
+            docs = [self._docs]
+            signs = [self._signs]
             while rows := embeddings.vectors_after(db, self._last_seq, _READ_BATCH_SIZE):
                 seqs, numbers, blobs = zip(*rows, strict=True)
                 vectors = self._unpack_vectors(blobs)

@@ -71,10 +71,8 @@ class Forwarder:
             for recipient in recipients:
                 fan_out.ask(recipient, message)
             await self._wait_for_answers(fan_out, message.timeout_ms / 1000)
-        peer_hits, hit_sources = (
-            [hit for _, part in fan_out.parts for hit in part.hits],
-            dict[Cid, HitSource](),
-        )
+        peer_hits = [hit for _, part in fan_out.parts for hit in part.hits]
+        hit_sources = dict[Cid, HitSource]()
         for connection, part in fan_out.parts:
             add_hit_sources(hit_sources, part, connection, self._people.view)
         hits: dict[Cid, m.AnswerHit] = {}
@@ -105,7 +103,8 @@ class Forwarder:
         peers. No query is forwarded to colleagues: their public items are stored locally, and the asker has
         not chosen them.
         """
-        view, seen_hashes = self._people.view, set(ask.seen)
+        view = self._people.view
+        seen_hashes = set(ask.seen)
         if (
             ask.hops <= 0
             or connection.peer.author not in view.neighbours
@@ -136,7 +135,8 @@ def _score_hits(
     They are sorted so that the best of several hits for one item comes last.
     """
     query, statistics = query_of(ask)
-    obsolete_ids, weight = find_obsolete_ids(db, (hit.record for hit in peer_hits)), sum(statistics.weights())
+    obsolete_ids = find_obsolete_ids(db, (hit.record for hit in peer_hits))
+    weight = sum(statistics.weights())
     scored_hits = []
     for hit in peer_hits:
         if hit.record.audience is None and hit.record.id not in obsolete_ids:

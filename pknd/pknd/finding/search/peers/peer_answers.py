@@ -53,7 +53,8 @@ class PeerHitMerger:
         self, state: QueryState, hits: Sequence[PeerHit], peer: AuthorId
     ) -> dict[Cid, float]:
         """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
+        now = self._env.now()
         hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
         # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
         hits_to_rank = [
@@ -99,10 +100,13 @@ class PeerHitMerger:
         )
         ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
         outsiders = OutsiderRanker(db, view, weights := self._config.config.rank_weights)
-        matches, scorer = {}, _Scorer(db, state, view)
+        matches = {}
+        scorer = _Scorer(db, state, view)
         for hit in hits:
-            record, cid = hit.record, hit.record.id
-            stored, old_rank = stored_by_id.get(cid) or _wrap_unstored(record, now), state.ranks.get(cid)
+            record = hit.record
+            cid = hit.record.id
+            stored = stored_by_id.get(cid) or _wrap_unstored(record, now)
+            old_rank = state.ranks.get(cid)
             if not stored.shown and record.author in view.leads and not stored.scope:
                 # A lead's version of another person's page is valid at the peer, though not locally.
                 stored = _wrap_unstored(record, now)
@@ -151,7 +155,8 @@ def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) 
 
     `is_known` means that the peer is a friend or colleague.
     """
-    sent_query, detail = state.sent_to_peers[0] if state.sent_to_peers else state.query, hit.detail
+    sent_query = state.sent_to_peers[0] if state.sent_to_peers else state.query
+    detail = hit.detail
     if len(sent_query.phrases) < len(state.query.phrases) and not (
         detail and sent_query.text == state.query.text
     ):
@@ -171,14 +176,15 @@ class _Scorer:
     """Scorer of peers' hits. It uses the score that the peer claims, or else the text or sketch."""
 
     def __init__(self, db: sqlite3.Connection, state: QueryState, view: PeopleView) -> None:
-        self._db, self._state, self._view = db, state, view
-        self._collision_check, self._order_booster = (
-            CollisionCheck(state.query),
-            WordOrderBooster(state.query, state.statistics),
-        )
+        self._db = db
+        self._state = state
+        self._view = view
+        self._collision_check = CollisionCheck(state.query)
+        self._order_booster = WordOrderBooster(state.query, state.statistics)
 
     def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
-        db, state = self._db, self._state
+        db = self._db
+        state = self._state
         if not passes_filter(state.filters, stored.record):
             return None
         text_of = state.text_of if stored.rowid else no_text
@@ -194,7 +200,9 @@ class _Scorer:
         return LocalHit(stored, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
 
     def _local_score(self, stored: StoredRecord, text_of: TextLoader) -> float | None:
-        db, state, record = self._db, self._state, stored.record
+        db = self._db
+        state = self._state
+        record = stored.record
         scored_record = without_sketch(record) if record.author in self._view.doubted_authors else record
         stems = None if has_page(record) else _sketch_from_text(db, stored, state)
         query = state.multilingual_query or state.query

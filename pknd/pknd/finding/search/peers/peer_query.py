@@ -269,7 +269,8 @@ def _decode_passage(hit: m.AnswerHit, item: Item) -> Passage | None:
         return None
     pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
     marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
-    passage, detail = Passage(hit.passage, 0, marks), hit.detail or m.HitDetail(0)
+    passage = Passage(hit.passage, 0, marks)
+    detail = hit.detail or m.HitDetail(0)
     if detail.seconds is not None:
         return with_timestamp(passage, detail.seconds)
     return with_page_number(passage, item, detail.page) if detail.page else passage

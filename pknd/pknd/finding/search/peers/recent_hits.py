@@ -58,7 +58,8 @@ def add_hit_sources(
     peer = connection.peer
     distance = view.search_distances.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:
-        record, known_source = hit.record, sources.get(hit.record.id)
+        record = hit.record
+        known_source = sources.get(hit.record.id)
         if (
             record.audience is None
             and record.author not in view.blocked

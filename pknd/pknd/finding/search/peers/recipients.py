@@ -31,7 +31,8 @@ class Recipients:
         scope: Scope,
         circle: str | None,
     ) -> None:
-        self._view, self._sync = view, sync
+        self._view = view
+        self._sync = sync
         self._audience = audience = PUBLIC if circle is None else find_audience(view, circle)
         self._readers = None if audience == PUBLIC else view.readers(audience) | {view.me}
         # One hop reaches the readers, and lets none of them forward.
@@ -79,7 +80,8 @@ class Recipients:
 
     def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
         """Add to a result the names of the people who were asked, and of those whose answers are missing."""
-        view, answers = self._view, fan_out.final_parts
+        view = self._view
+        answers = fan_out.final_parts
         asked = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = (

@@ -74,7 +74,8 @@ class Responder:
             forwarding.cancel()
 
     def _answer_locally(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> LocalAnswer:
-        view, asker = self._people.view, connection.peer.author
+        view = self._people.view
+        asker = connection.peer.author
         has_key = cache(partial(self._sync.may_see, connection))
         leads = view.leads if view.leads and _may_include_leads(view, asker, ask) else {}
 
@@ -109,7 +110,8 @@ def _build_second_part(
 
 def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     """Tell whether a group of documents may appear in answers to `asker`, who has the group's key."""
-    author, audience = group.author, group.audience or ""
+    author = group.author
+    audience = group.audience or ""
     # A former reader has the old key, under which recognised words may still arrive.
     if audience in view.circles and asker not in view.members(audience):
         return False
@@ -123,7 +125,8 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
     """Find the hits for a peer's query."""
     filters = ItemFilter(ask.tags, ask.author, ask.kind, ask.since, None, now, only_author_tags=True)
     filters = replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
-    limit, query_text = min(ask.limit, _MAX_ANSWER_HITS), rebuild_query_text(query_of(ask)[0])
+    limit = min(ask.limit, _MAX_ANSWER_HITS)
+    query_text = rebuild_query_text(query_of(ask)[0])
     try:
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:

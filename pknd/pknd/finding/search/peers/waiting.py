@@ -43,7 +43,8 @@ class UnresponsivePeers:
     def record_miss(self, connection: Connection, waited_ms: float) -> None:
         missed = self._missed_deadlines.setdefault(connection, _MissedDeadline(waited_ms, is_repeated=False))
         missed.is_repeated |= missed.has_answered
-        missed.waited_ms, missed.has_answered = waited_ms, False
+        missed.waited_ms = waited_ms
+        missed.has_answered = False
 
     def record_answer(self, connection: Connection, *, is_timely: bool) -> None:
         if is_timely:
@@ -73,7 +74,9 @@ class QueryFanOut:
         """Last part of each complete answer, by connection."""
         self.parts: list[tuple[Connection, AnswerPart]] = []
         self.pending: set[Connection] = set()
-        self._env, self._unresponsive, self._timeout_ms = env, unresponsive, timeout_ms
+        self._env = env
+        self._unresponsive = unresponsive
+        self._timeout_ms = timeout_ms
         self._inbox = asyncio.Queue[tuple[Connection, AnswerPart | None]](
             MAX_ANSWER_PARTS * (MAX_NODES + MAX_COLLEAGUE_NODES)
         )

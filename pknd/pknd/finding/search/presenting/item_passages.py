@@ -105,7 +105,8 @@ def _select_for_batch(
         for number, passages in matches.items()
         if passages[1]
     }
-    spans, parts = {}, {}
+    spans = {}
+    parts = {}
     for number, indexed_text in indexed.items():
         if _needs_full_text(indexed_text, windows.get(number), patterns):
             indexed[number] = indexed_text = indexed_text._replace(text=load_full_text(db, indexed_text.text))
@@ -149,10 +150,8 @@ def _choose_window(
     position_list = positions.tolist()
 
     def terms_in(first: int, last: int) -> set[int]:
-        begin, end = (
-            bisect_left(position_list, starts.stems.item(first)),
-            bisect_left(position_list, starts.stems.item(last + 1)),
-        )
+        begin = bisect_left(position_list, starts.stems.item(first))
+        end = bisect_left(position_list, starts.stems.item(last + 1))
         return set(map(query.term_index_by_stem.__getitem__, stems[begin:end]))
 
     terms = terms_in(*best)
@@ -186,7 +185,8 @@ def _choose_span(
     indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
 ) -> tuple[int, int] | None:
     """Choose the range of passages to read: the best window's, unless only others have a phrase or code."""
-    starts, chars = indexed_text.starts, indexed_text.starts.chars.item
+    starts = indexed_text.starts
+    chars = indexed_text.starts.chars.item
     for pattern in patterns:
         if pattern.hashes not in indexed_text.passages.words:
             continue
@@ -199,7 +199,8 @@ def _choose_span(
             break
     if window is None:
         return None
-    first, after = window[0], window[1] + 1
+    first = window[0]
+    after = window[1] + 1
     while (
         chars(after) < min(len(indexed_text.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
         and not starts.headings[after]
@@ -213,10 +214,8 @@ def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Seq
     """Cut out a range of passages, and note which of its tokens have the stems at `positions`."""
     starts = indexed_text.starts
     text = indexed_text.text[starts.chars.item(first) : starts.chars.item(after)].strip()
-    tokens, sizes = (
-        text.split(),
-        indexed_text.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)],
-    )
+    tokens = text.split()
+    sizes = indexed_text.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
     if len(tokens) != len(sizes):
         return TextPart(text, indexed_text.item)
     bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))

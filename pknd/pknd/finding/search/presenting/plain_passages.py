@@ -95,7 +95,8 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
     `starts` are the offsets of consecutive sentences. The last of them is always shown, and earlier ones if
     there is room. The passage stops at the next heading.
     """
-    start, strip_markup = starts[-1], markup_stripper(item)
+    start = starts[-1]
+    strip_markup = markup_stripper(item)
     end = start + PASSAGE_CHARS + _EXTRA_CHARS
     if heading := _NEXT_HEADING.search(text, start, end):
         end = heading.end()
@@ -106,7 +107,8 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
             or len(extended := " ".join(strip_markup(text[earlier:end]).split())) > PASSAGE_CHARS
         ):
             break
-        start, plain = earlier, extended
+        start = earlier
+        plain = extended
     if len(plain) > PASSAGE_CHARS:
         plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
     marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))

@@ -137,7 +137,8 @@ class QueryState:
         outdated_ids = outdated(
             [stored.record for stored in self.records.values()], view.trust_network, stored_ids
         )
-        hits, items = [], set[Cid]()
+        hits = []
+        items = set[Cid]()
         for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
             if cid not in outdated_ids and rank.score > 0:
                 record = self.records[cid].record
@@ -245,14 +246,18 @@ class Presenter:
         )
 
     def _build_hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
-        state, cid = self.state, group.shown.record.id
-        rank, stored = state.ranks[cid], state.records[cid]
-        local_passage, peer_passage = state.passages.get(cid), state.peer_passages.get(cid)
+        state = self.state
+        cid = group.shown.record.id
+        rank = state.ranks[cid]
+        stored = state.records[cid]
+        local_passage = state.passages.get(cid)
+        peer_passage = state.peer_passages.get(cid)
         passage = (
             (peer_passage or local_passage) if cid in state.peer_claims else (local_passage or peer_passage)
         )
         comments = state.comments.get(stored.record.item_id, ())
-        embedding, place = state.embedding, place_of(db, stored.record.item_id)
+        embedding = state.embedding
+        place = place_of(db, stored.record.item_id)
         return Hit(
             **summary,
             folder=(place and place.path) or TOP,
@@ -287,7 +292,8 @@ class Presenter:
         if (
             hit_source := self.state.hit_sources.get(cid)
         ) and hit_source.record.author not in self.view.neighbours:
-            author, name = hit_source.record.author, hit_source.claimed_name
+            author = hit_source.record.author
+            name = hit_source.claimed_name
             values["through"] = supplier_name(self.view, hit_source.supplier) or values["through"]
             if name and author not in self.view.names and author not in self.view.known_people:
                 values |= {"author_name": name, "author_claimed": True}
@@ -298,7 +304,8 @@ class Presenter:
         return values
 
     def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
-        state, text_of = self.state, self.state.text_of
+        state = self.state
+        text_of = self.state.text_of
         # A peer's passage is better than an excerpt, but only a local text tells the section.
         without_passage = [
             state.records[cid]

@@ -17,7 +17,8 @@ from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
 _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
 """Edge of a block, since a browser finds words only within one. Possible leftover markup counts too."""
-_WORDS_BEFORE, _MAX_TARGET_WORDS = 2, 7
+_WORDS_BEFORE = 2
+_MAX_TARGET_WORDS = 7
 _NEAR_HEADING_CHARS = 200
 """A page opens at its title or a heading if the passage begins within this many characters after it."""
 _MAX_WINDOW_CHARS = 4000
@@ -25,7 +26,8 @@ _MAX_WINDOW_CHARS = 4000
 
 def words_around(text: str, start: int, end: int) -> str:
     """Return a few whole words around `text[start:end]`, all from the same block of the plain text."""
-    before, after = _BLOCK_EDGE.split(text[:start])[-1], _BLOCK_EDGE.split(text[end:], maxsplit=1)[0]
+    before = _BLOCK_EDGE.split(text[:start])[-1]
+    after = _BLOCK_EDGE.split(text[end:], maxsplit=1)[0]
     leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _WORDS_BEFORE :])
     return " ".join(f"{leading_words}{after}".split()[:_MAX_TARGET_WORDS])
 
@@ -43,7 +45,9 @@ def with_section(
             passage, text.seconds_at(first_mark_offset(passage, text, starts.chars.item(passage_number)))
         )
     [headings] = starts.headings[: passage_number + 1].nonzero()
-    section, section_anchor, heading_offset = "", "", 0
+    section = ""
+    section_anchor = ""
+    heading_offset = 0
     if len(headings):
         heading_number = headings.item(-1)
         heading_offset = starts.chars.item(heading_number)
@@ -53,12 +57,14 @@ def with_section(
             .strip()
             .lstrip("#")
         )
-        explicit_id, duplicate_number = HEADING_ID.search(line), starts.headings.item(heading_number) - 1
+        explicit_id = HEADING_ID.search(line)
+        duplicate_number = starts.headings.item(heading_number) - 1
         section = plain_title(line[: explicit_id.start()] if explicit_id else line)
         section_anchor = normalise_anchor(
             explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
         )
-    begin, target = starts.chars.item(passage_number), passage.target
+    begin = starts.chars.item(passage_number)
+    target = passage.target
     # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
     if begin - heading_offset < _NEAR_HEADING_CHARS or (
         section_anchor and text.find(target, 0, heading_offset) >= 0

@@ -121,7 +121,8 @@ def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
 
     Also return advice on importing it, or "". Return None for other files. `head` is the file's first bytes.
     """
-    name, text = path.name.lower(), decode_head(head)
+    name = path.name.lower()
+    text = decode_head(head)
     if head.startswith(ZIP_MAGIC):
         if is_zipped_document(path) and _detect_program(path) is None:
             return None

@@ -34,7 +34,8 @@ _SPACE_CHECK_BYTES = 64 * 1024 * 1024
 """Bytes written between two checks of the free disk space."""
 _UNSAFE_NAME_CHARS = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _UNSAFE_HREF_CHARS = re.compile(r"[\s%()<>#?\"'\[\]]")
-_MAX_TITLE_CHARS, _BEGINNING_CHARS = 80, 500
+_MAX_TITLE_CHARS = 80
+_BEGINNING_CHARS = 500
 _PRIVATE_ENTRIES = OmissionKind("private entry", "private entries", "kept private, as in the old program")
 TRASHED_ENTRIES = OmissionKind("entry in the trash", "entries in the trash", "left out")
 ORPHAN_FILES = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")

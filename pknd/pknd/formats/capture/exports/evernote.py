@@ -70,7 +70,9 @@ class _Attachment:
 def convert_evernote(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes of an Evernote notebook as Markdown files. Yield the count so far."""
     reader = _NotebookReader(notebook_name(path), out)
-    start, line, open_tags = 0, 1, b""
+    start = 0
+    line = 1
+    open_tags = b""
     with path.open("rb") as file, closing(reader):
         for error_count in count():
             parser = _create_parser(reader, open_tags)
@@ -89,7 +91,8 @@ def convert_evernote(path: Path, out: ConversionOutput) -> Generator[int, None, 
                 break
             tag, skipped_lines = next_field
             open_tags = reader.recover_from_error(line, within_note=tag != b"<note>")
-            start, line = file.tell(), line + skipped_lines
+            start = file.tell()
+            line = line + skipped_lines
     reader.assign_keys()
 
 
@@ -101,9 +104,12 @@ def _create_parser(reader: _NotebookReader, open_tags: bytes) -> expat.XMLParser
     """
     parser = expat.ParserCreate()
     parser.Parse(open_tags, False)
-    parser.buffer_text, parser.buffer_size = True, _READ_BYTES
-    parser.StartElementHandler, parser.EndElementHandler = reader.on_start_tag, reader.on_end_tag
-    parser.CharacterDataHandler, parser.EntityDeclHandler = reader.on_text, reader.on_entity
+    parser.buffer_text = True
+    parser.buffer_size = _READ_BYTES
+    parser.StartElementHandler = reader.on_start_tag
+    parser.EndElementHandler = reader.on_end_tag
+    parser.CharacterDataHandler = reader.on_text
+    parser.EntityDeclHandler = reader.on_entity
     return parser
 
 
@@ -123,7 +129,8 @@ def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
 
     Return that tag and the number of skipped lines, or None if the file ends first.
     """
-    data, lines = b"", 0
+    data = b""
+    lines = 0
     while chunk := file.read(_READ_BYTES):
         data = data[-len(b"<resource>") :] + chunk
         lines += chunk.count(b"\n")
@@ -187,10 +194,14 @@ class _NotebookReader:
             # A CDATA section inside the note has closed the enclosing one too early.
             self._content += "".join(self._text_chunks).lstrip()
         self._open_tags.append(name)
-        self._text_chunks, self._char_count = [], 0
+        self._text_chunks = []
+        self._char_count = 0
         if name == "note":
-            self._note, self._content = Note(""), ""
-            self._tags, self._tasks, self._media = [], [], {}
+            self._note = Note("")
+            self._content = ""
+            self._tags = []
+            self._tasks = []
+            self._media = {}
         elif name == "task":
             self._tasks.append(_Task())
         elif name == "resource":
@@ -209,7 +220,8 @@ class _NotebookReader:
 
     def on_end_tag(self, name: str) -> None:
         self._open_tags.pop()
-        text, self._text_chunks = "".join(self._text_chunks).strip(), []
+        text = "".join(self._text_chunks).strip()
+        self._text_chunks = []
         parent_tag = self._open_tags[-1] if self._open_tags else ""
         if parent_tag == "task":
             self._set_task_field(name, text)

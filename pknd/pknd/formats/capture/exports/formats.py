@@ -44,7 +44,8 @@ _TRUNCATED_ZIP = re.compile(
 """Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
 _OPML = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
 _NOTE_FILE = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
-_TEXT_SIGNS, _ARCHIVE_SIGNS = signs_of(TextPattern), signs_of(ArchivePattern)
+_TEXT_SIGNS = signs_of(TextPattern)
+_ARCHIVE_SIGNS = signs_of(ArchivePattern)
 
 
 def _reject_damaged_zip(path: Path, out: ConversionOutput) -> Generator[int, None, None]:

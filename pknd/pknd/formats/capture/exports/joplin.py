@@ -24,7 +24,11 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_TYPE_NOTE, _TYPE_NOTEBOOK, _TYPE_RESOURCE, _TYPE_TAG, _TYPE_NOTE_TAG = "1", "2", "4", "5", "6"
+_TYPE_NOTE = "1"
+_TYPE_NOTEBOOK = "2"
+_TYPE_RESOURCE = "4"
+_TYPE_TAG = "5"
+_TYPE_NOTE_TAG = "6"
 _ID = re.compile(r"[0-9a-f]{32}")
 _LINK = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
@@ -125,7 +129,8 @@ def _parse_field(line: str) -> tuple[str, str]:
 
 def _index_entry(text: str, index: _ArchiveIndex) -> None:
     title, _, fields = _split_entry(text)
-    entry_id, parent = fields.get("id", ""), fields.get("parent_id", "")
+    entry_id = fields.get("id", "")
+    parent = fields.get("parent_id", "")
     match fields.get("type_"):
         case "1" if not _is_trash(fields):
             index.notes[entry_id] = title or "Untitled", parent
@@ -155,7 +160,8 @@ def _write_note(text: str, index: _ArchiveIndex, out: ConversionOutput) -> None:
         out.report_failure(path, "it is encrypted; let Joplin decrypt it and export again")
         return
     if fields.get("markup_language") == _MARKUP_HTML:
-        expected, body = displayed_text(parsed_html(body)), markdown_of_html(body)
+        expected = displayed_text(parsed_html(body))
+        body = markdown_of_html(body)
         out.omissions.add_lost_words(title, lost_words(expected, body))
     if fields.get("is_todo") == "1":
         is_done = fields.get("todo_completed", "0") not in ("", "0")

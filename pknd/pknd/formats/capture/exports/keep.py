@@ -71,7 +71,8 @@ def find_keep_folder_in_tgz(path: Path) -> str | None:
 
 def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Repack a Google Keep .tgz as a zip, and write its notes as files. Yield the count so far."""
-    folder, repacked = find_keep_folder_in_tgz(path), out.folder / ".repacked"
+    folder = find_keep_folder_in_tgz(path)
+    repacked = out.folder / ".repacked"
     try:
         with zipfile.ZipFile(repacked, "x") as archive:
             for name, file in _iter_tgz_files(
@@ -124,7 +125,8 @@ def _find_keep_folder(archive: zipfile.ZipFile) -> str | None:
 def convert_keep(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
     with open_export(path, out) as archive:
-        folder, files = _find_keep_folder(archive), visible_files(archive)
+        folder = _find_keep_folder(archive)
+        files = visible_files(archive)
         entries = [entry for entry in files if dirname(entry.filename) == folder]
         attachments = _Attachments(archive, entries, out)
         for entry in entries:
@@ -178,7 +180,8 @@ class _Attachments:
     def __init__(
         self, archive: zipfile.ZipFile, entries: list[zipfile.ZipInfo], out: ConversionOutput
     ) -> None:
-        self._archive, self._out = archive, out
+        self._archive = archive
+        self._out = out
         files = {
             basename(entry.filename): entry
             for entry in entries

@@ -68,7 +68,8 @@ class FileTree:
         names = self.list_names(folder)
         if not (candidates := list(filter(_ANY_MARKER.fullmatch, names))):
             return []
-        exports, visible = [], set(filter(is_visible, names))
+        exports = []
+        visible = set(filter(is_visible, names))
         is_vault = any(name in names for name in _VAULT_MARKERS)
         for program, layout in _LAYOUTS:
             if layout.page_pattern and is_vault:
@@ -264,7 +265,8 @@ class ExportFolders:
                 self._cache[folder] = error
         if isinstance(cached := self._cache[folder], OSError):
             raise cached.with_traceback(None)
-        outer, inner = cached[0], cached[1].get(name)
+        outer = cached[0]
+        inner = cached[1].get(name)
         if inner and inner.error:
             raise inner.error.with_traceback(None)
         if inner is None or outer is None:

@@ -29,8 +29,10 @@ def convert_mediawiki(path: Path, out: ConversionOutput) -> Generator[int, None,
         for entry in visible_files(archive):
             if "<mediawiki" not in read_entry_head(archive, entry):
                 continue
-            site, newest = "", ("", "")
-            page, is_deleted = ["Untitled", "", ""], False
+            site = ""
+            newest = ("", "")
+            page = ["Untitled", "", ""]
+            is_deleted = False
             with archive.open(entry) as file:
                 for element in stream_xml_elements(file, out.name, "siteinfo", "revision", "page", "logitem"):
                     tag = element.tag.rpartition("}")[2]

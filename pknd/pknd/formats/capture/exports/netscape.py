@@ -52,7 +52,8 @@ def read_export_text(path: Path, name: str) -> str:
 
 def _parse_bookmarks(source: str) -> Iterator[Bookmark]:
     folders: list[str] = []
-    folder, is_unread = "", False
+    folder = ""
+    is_unread = False
     bookmark: Bookmark | None = None
     tags = list(_TAG.finditer(source))
     for tag, next_tag in zip(tags, [*tags[1:], None], strict=True):

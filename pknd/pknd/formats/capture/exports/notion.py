@@ -126,7 +126,8 @@ class _WorkspaceWriter:
 
     def write(self) -> Generator[int, None, None]:
         """Write all pages, tables and attachments. Yield the count of pages so far."""
-        out, database_sources = self._out, dict.fromkeys(self._database_pages.values(), "")
+        out = self._out
+        database_sources = dict.fromkeys(self._database_pages.values(), "")
         for name, (archive, entry) in self._entries.items():
             if not name.lower().endswith(_PAGE_SUFFIXES):
                 with out.create_file(self._output_paths[name], _entry_key(entry)) as file:
@@ -146,7 +147,8 @@ class _WorkspaceWriter:
             )
         for name, path in self._database_pages.items():
             if page := database_sources[path]:
-                key, text = _entry_key(self._entries[page][1]), self._convert_page(page)
+                key = _entry_key(self._entries[page][1])
+                text = self._convert_page(page)
             else:
                 key, text = (
                     make_import_key(_entry_key(self._entries[name][1]), "page"),
@@ -230,12 +232,14 @@ class _WorkspaceWriter:
         return self._out.note_count
 
     def _assign_path(self, name: str) -> None:
-        folder, suffix = self._output_folder(dirname(name)), PurePosixPath(name).suffix
+        folder = self._output_folder(dirname(name))
+        suffix = PurePosixPath(name).suffix
         reserve_path = partial(self._out.reserve_path, folder.split("/"), _title_from_name(name))
         path = self._output_paths[name] = reserve_path(".md" if suffix == ".html" else suffix)
         if (id_match := NOTION_ID.search(name)) is None:
             return
-        without_id, with_id = name[: id_match.start()], name[: id_match.end()]
+        without_id = name[: id_match.start()]
+        with_id = name[: id_match.end()]
         if suffix == ".csv" and (rows := self._read_rows(name)):
             path = (
                 self._output_paths.get(f"{with_id}.md")
@@ -279,9 +283,11 @@ class _WorkspaceWriter:
         A page that shows database rows is converted twice. Its omissions are reported only if `is_final` is
         true.
         """
-        path, data = self._output_paths[name], read_entry(*self._entries[name], self._out.name)
+        path = self._output_paths[name]
+        data = read_entry(*self._entries[name], self._out.name)
         text = data.decode("utf-8-sig", "replace").replace("\r\n", "\n")
-        columns, is_first_pass = self._columns.get(dirname(path), [])[1:], name not in self._pages_with_rows
+        columns = self._columns.get(dirname(path), [])[1:]
+        is_first_pass = name not in self._pages_with_rows
 
         def should_show_row(target: str) -> bool:
             self._pages_with_rows.add(name)

@@ -74,10 +74,8 @@ def _simplify_html(root: Element) -> None:
     for formula in _find_by_class(root, "span", "katex"):
         # Each formula occurs three times: as MathML, as TeX source and as rendered HTML.
         if (source := formula.find(".//annotation")) is not None and formula.xpath("not(ancestor::header)"):
-            delimiter, tex = (
-                "$$" if formula.xpath(".//math[@display='block']") else "$",
-                _element_text(source),
-            )
+            delimiter = "$$" if formula.xpath(".//math[@display='block']") else "$"
+            tex = _element_text(source)
             formula.clear(keep_tail=True)
             formula.set("data-formula", delimiter + tex.rstrip("\\ ") + delimiter)
     for callout in _find_by_class(root, "figure", "callout"):

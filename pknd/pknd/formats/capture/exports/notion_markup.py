@@ -129,23 +129,27 @@ def convert_callouts(text: str) -> str:
         return text
     lines: list[str] = []
     open_callouts = [("", "")]  # For each level, its indentation and the marks that replace it.
-    code_lines, is_first = _lines_within_code(text), False
+    code_lines = _lines_within_code(text)
+    is_first = False
     for number, raw_line in enumerate(text.split("\n")):
         indent, prefix = open_callouts[-1]
         line = raw_line.removeprefix(indent)
         if is_first and (icon := _ICON.match(line)):
             lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
             line = line[icon.end() :]
-        stripped, is_first = "" if number in code_lines else line.strip(), False
+        stripped = "" if number in code_lines else line.strip()
+        is_first = False
         if stripped == "<aside>" and len(open_callouts) <= _MAX_CALLOUT_DEPTH:
-            extra_indent, is_first = line[: line.index("<")], True
+            extra_indent = line[: line.index("<")]
+            is_first = True
             open_callouts.append((indent + extra_indent, f"{prefix}{extra_indent}> "))
             lines += (f"{prefix}{extra_indent}> [!note]", f"{prefix}{extra_indent}>")
             continue
         if stripped == "</aside>" and len(open_callouts) > 1:
             if lines[-1] == open_callouts.pop()[1].rstrip():
                 lines.pop()
-            line, prefix = "", open_callouts[-1][1]
+            line = ""
+            prefix = open_callouts[-1][1]
         if line.strip() or number in code_lines:
             lines.append(prefix + line)
         elif lines[-1:] != [prefix.rstrip()]:
@@ -156,8 +160,11 @@ def convert_callouts(text: str) -> str:
 def _lines_within_code(text: str) -> set[int]:
     # An aside would begin a block of HTML, in which no fence counts. A rule stands in for its tags.
     text = _ASIDE.sub(r"\1***\2", text)
-    line_numbers, number, offset = set[int](), 0, 0
+    line_numbers = set[int]()
+    number = 0
+    offset = 0
     for begin, end, _ in find_code(text, has_indented_code=False):
-        number, offset = number + text.count("\n", offset, begin), begin
+        number = number + text.count("\n", offset, begin)
+        offset = begin
         line_numbers.update(range(number + 1, number + 1 + text.count("\n", begin, end - 1)))
     return line_numbers

@@ -86,4 +86,6 @@ class SourceProgram:
         *signs: TextPattern | ZipEntryPattern | TruncatedZipPattern | ArchivePattern | ExportLayout,
         private_content: str = "private notes",
     ) -> None:
-        self.name, self.signs, self.private_content = name, signs, private_content
+        self.name = name
+        self.signs = signs
+        self.private_content = private_content

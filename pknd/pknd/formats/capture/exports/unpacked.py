@@ -86,7 +86,9 @@ class _FolderAsZip(ZipFile):
     def __init__(
         self, top: str, members: Container[str], out: ConversionOutput, needed_suffixes: tuple[str, ...]
     ) -> None:
-        self.fp, self._files, rules = None, dict[str, _DiskEntry](), read_parent_rules(top)
+        self.fp = None
+        self._files = dict[str, _DiskEntry]()
+        rules = read_parent_rules(top)
         pending = [("", top, rules.for_named_folder(top))]
         while pending:
             prefix, folder, rules = pending.pop()

@@ -28,7 +28,8 @@ _SUSPICIOUS_RATIO = 300
 """Compression ratio that suggests a zip bomb. Texts mostly shrink to a tenth."""
 _SUSPICIOUS_BYTES = 256 * 1024 * 1024
 _COPY_BYTES = 1024 * 1024
-_ENCRYPTED_FLAG, _UTF8_FLAG = 0x1, 0x800
+_ENCRYPTED_FLAG = 0x1
+_UTF8_FLAG = 0x800
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
 _MAX_LEVELS = 60
 """Maximum folder depth in a zip. It is below 64, the depth at which an import stops listing folders."""
@@ -147,10 +148,8 @@ def _check_entries(entries: list[zipfile.ZipInfo], name: str) -> None:
             raise CaptureError(
                 "hostile", f"{name} has an entry outside its folder: {entry.filename[:80]!r}", "do not use it"
             )
-    unpacked_size, packed_size = (
-        sum(entry.file_size for entry in entries),
-        sum(entry.compress_size for entry in entries),
-    )
+    unpacked_size = sum(entry.file_size for entry in entries)
+    packed_size = sum(entry.compress_size for entry in entries)
     if is_zip_bomb(unpacked_size, packed_size):
         raise CaptureError(
             "hostile",

@@ -119,7 +119,9 @@ def determine_audience(
 
 
 def _parse_audience_field(fields: Sequence[Field]) -> StatedAudience:
-    line, value, circle = fields[0].line, fields[0].value, None
+    line = fields[0].line
+    value = fields[0].value
+    circle = None
     if len(fields) > 1:
         problem = f"line {fields[1].line}: the text says its audience twice"
     elif not isinstance(value, str) or not value.strip():

@@ -82,7 +82,8 @@ def _find_marker_line(lines: Sequence[str], begin: int, end: int, *, in_prose: b
     for index in range(begin, end):
         if (match := FIELD_KEY.match(text := strip_invisible(lines[index]))) is None:
             continue
-        name, value = normalise_key(match["key"]), text[match.end() :]
+        name = normalise_key(match["key"])
+        value = text[match.end() :]
         if name in ("tag", "tags") and not value.strip():
             list_entries = takewhile(
                 bool, (_LIST_ENTRY.fullmatch(lines[next_index]) for next_index in range(index + 1, end))
@@ -142,7 +143,8 @@ def _find_stray_line(lines: Sequence[str], index: int, find: _LineFinder) -> int
     begin: int | None = index  # the first line of the body
     # Empty blocks are passed over.
     while begin is not None and strip_line(lines[begin]) in FENCES:
-        index, begin = begin, find_nonblank_line(lines, begin + 1)
+        index = begin
+        begin = find_nonblank_line(lines, begin + 1)
     if begin is None:
         return None
     opening = strip_line(lines[index])

@@ -72,7 +72,8 @@ def parse_date(text: str) -> int | None:
 
 
 def _parse_month_name_date(match: re.Match[str], time_text: str) -> int | None:
-    name, day = (match["month"] or match["month2"]).lower(), match["day"] or match["day2"]
+    name = (match["month"] or match["month2"]).lower()
+    day = match["day"] or match["day2"]
     for month, prefixes in enumerate(_MONTH_PREFIXES, 1):
         if name.startswith(prefixes):
             # In mail the year 1 means 2001.
@@ -100,7 +101,9 @@ def _parse_year_first_date(match: re.Match[str]) -> int | None:
     # day in every time zone.
     if day_ms is None or match["hour"] is None or match["zone"] is None:
         return day_ms
-    hour, minute, second = int(match["hour"]), int(match["minute"]), int(match["second"] or 0)
+    hour = int(match["hour"])
+    minute = int(match["minute"])
+    second = int(match["second"] or 0)
     if hour > 24 or minute > 59 or second > 60:
         return day_ms
     return _add_time_of_day(day_ms, hour, minute, second, _parse_zone_offset(match["zone"]))

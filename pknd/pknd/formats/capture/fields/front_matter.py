@@ -101,7 +101,8 @@ def read_front_matter(text: str) -> FrontMatter:
     """
     head = text[:MAX_FRONT_MATTER_CHARS]
     first_char = head.lstrip(_BLANK_CHARS)[:1]
-    front_matter, line_count = FrontMatter((), text), 0
+    front_matter = FrontMatter((), text)
+    line_count = 0
     if first_char and first_char in "-+":
         front_matter, line_count = _parse_fenced(text, head)
     elif first_char == "{":

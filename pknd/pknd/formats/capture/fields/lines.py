@@ -6,7 +6,8 @@ from collections.abc import Sequence
 
 from pknd.formats.capture.fields.parsing import FIELD_KEY, normalise_key, strip_invisible
 
-YAML_FENCE, TOML_FENCE = "---", "+++"
+YAML_FENCE = "---"
+TOML_FENCE = "+++"
 # Closes YAML as well: the end of a document (YAML 1.2.2, 9.1.2), as pandoc reads it.
 YAML_END = "..."
 FENCES = (YAML_FENCE, TOML_FENCE, YAML_END)

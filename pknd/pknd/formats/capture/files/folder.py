@@ -416,7 +416,8 @@ class HiddenFiles:
 
     def _cached_listing(self, folder: Path) -> _Listing | None:
         if folder not in self._listings:
-            rules, listing = self._inherited_rules(folder), None
+            rules = self._inherited_rules(folder)
+            listing = None
             with suppress_missing(folder):
                 listing = None if rules is None else _list_folder(folder, rules)
             self._listings[folder] = listing

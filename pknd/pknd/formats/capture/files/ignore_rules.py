@@ -24,7 +24,8 @@ from pknd.formats.capture.files.unreadable import file_exists, read_error, suppr
 
 _MAX_IGNORE_FILE_BYTES = 1024 * 1024
 """Limit on an ignore file, far more than people write."""
-_PKNIGNORE, _GITIGNORE = ".pknignore", ".gitignore"
+_PKNIGNORE = ".pknignore"
+_GITIGNORE = ".gitignore"
 _NAMES_ON_DISK = {name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)}
 _VARIANT_COUNT = 5
 
@@ -51,7 +52,8 @@ class IgnoreRules:
 
     def for_subfolder(self, folder: str, names: Container[str]) -> IgnoreRules:
         """Return these rules plus those of the subfolder `folder`, which has the entries `names`."""
-        git_files, pkn_files = self.git_files, self.pkn_files
+        git_files = self.git_files
+        pkn_files = self.pkn_files
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
             git_files = _read_ignore_file(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118

@@ -46,7 +46,8 @@ from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, withou
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
 
-_SHORTCUT_SECTION, _SHORTCUT_URL_KEY = "InternetShortcut", "URL"
+_SHORTCUT_SECTION = "InternetShortcut"
+_SHORTCUT_URL_KEY = "URL"
 _NOTION_ID = re.compile(r" [0-9a-f]{32}$")
 # Folders that site generators do not publish, such as Jekyll's drafts.
 _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
@@ -111,7 +112,8 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     if not is_utf8 and _decode_non_utf8(head) is None:
         return _capture_by_reference(path, head, size)
     # A note's last line can keep it private, or the picture that it links.
-    content_type, is_within_limit = text_media_type(path.name), size <= MAX_NOTE_BYTES
+    content_type = text_media_type(path.name)
+    is_within_limit = size <= MAX_NOTE_BYTES
     is_note = content_type == MARKDOWN or (
         content_type == "text/plain" and text_format(path.name).reader == "prose"
     )

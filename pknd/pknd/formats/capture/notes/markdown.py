@@ -30,7 +30,9 @@ def capture_markdown(
     visible_text = without_comments(text)
     visible_body = visible_text if body == text else without_comments(body)
     metadata = extract_metadata(front_matter, tags := hashtags(visible_body), possible_hashtags(body))
-    readers, visible_front, hidden_links = metadata.readers, front_matter, set[str]()
+    readers = metadata.readers
+    visible_front = front_matter
+    hidden_links = set[str]()
     if visible_text != text:
         # A hidden comment may narrow the audience, but sets no other metadata.
         visible_front = replace(read_front_matter(visible_text), body=visible_body)
@@ -41,10 +43,8 @@ def capture_markdown(
                 _collect_links(front_matter, text)
             )  # A comment may use a link that is defined outside it.
     links = _collect_links(visible_front, visible_text)
-    heading, unsaved_warnings = (
-        title_heading(visible_body),
-        unsaved_field_warnings(text) if is_typed and body != text else (),
-    )
+    heading = title_heading(visible_body)
+    unsaved_warnings = unsaved_field_warnings(text) if is_typed and body != text else ()
     data = body.encode("utf-8")
     return ParsedContent(
         kind=metadata.kind,

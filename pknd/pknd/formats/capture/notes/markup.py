@@ -84,7 +84,8 @@ def _parse_org_header(text: str) -> tuple[list[Field], int, str]:
 
 def _parse_asciidoc_header(text: str) -> tuple[list[Field], int, str]:
     entries: list[Field] = []
-    offset, title = 0, ""
+    offset = 0
+    title = ""
     while offset < len(text):
         if match := _ADOC_FIELD.match(text, offset):
             name = normalise_key(match[2])
@@ -111,7 +112,8 @@ def _parse_asciidoc_header(text: str) -> tuple[list[Field], int, str]:
 
 def _parse_rst_header(text: str) -> tuple[list[Field], int, str]:
     entries: list[Field] = []
-    offset, title = 0, ""
+    offset = 0
+    title = ""
     while offset < len(text):
         if (match := _RST_FIELD.match(text, offset)) or (match := _RST_COMMENT.match(text, offset)):
             if match[1] and match[2]:

@@ -28,7 +28,9 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
     if front_matter.body == text or front_matter.is_exported:
         return ()
     block = text[: text.rindex(front_matter.body)] if front_matter.body else text
-    field_by_line, lines, field = {entry.line: entry for entry in front_matter.entries}, [], None
+    field_by_line = {entry.line: entry for entry in front_matter.entries}
+    lines = []
+    field = None
     for number, line in enumerate(block.splitlines(), 1):
         field = field_by_line.get(number, field)
         if line.strip() in ("", "...", "{", "}", *FENCES):
@@ -47,7 +49,8 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
 
 def _attributes_set_by(field: Field) -> set[str]:
     """Return the names of the metadata attributes that a field sets. An audience or a warning is "other"."""
-    metadata, defaults = extract_metadata(FrontMatter([field], "")), extract_metadata(FrontMatter([], ""))
+    metadata = extract_metadata(FrontMatter([field], ""))
+    defaults = extract_metadata(FrontMatter([], ""))
     attributes = {name for name in _METADATA_ATTRIBUTES if getattr(metadata, name) != getattr(defaults, name)}
     if (field.name, field.value) == ("kind", defaults.kind):
         attributes.add("kind")

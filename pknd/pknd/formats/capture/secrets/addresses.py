@@ -46,7 +46,8 @@ def private_url_reason(url: str) -> str | None:
 
 def _looks_random(candidate: str) -> bool:
     """Tell whether a string looks like a base64 key, rather than words or a hexadecimal id."""
-    upper_count, lower_count = sum(map(str.isupper, candidate)), sum(map(str.islower, candidate))
+    upper_count = sum(map(str.isupper, candidate))
+    lower_count = sum(map(str.islower, candidate))
     return min(upper_count, lower_count, len(_CHAR_CLASS_CHANGE.findall(candidate))) * 5 >= len(
         candidate
     ) and any(map(str.isdigit, candidate))

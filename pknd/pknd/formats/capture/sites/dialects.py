@@ -79,11 +79,14 @@ def _convert_blocks(lines: Sequence[str], level: int) -> list[str]:
     if level > _MAX_DEPTH:
         return list(lines)
     output: list[str] = []
-    closing_lines, index = _match_closing_lines(lines), 0
+    closing_lines = _match_closing_lines(lines)
+    index = 0
     quote_start: int | None = None  # Where the open quotation begins in `output`.
     while index < len(lines):
-        line, stripped = lines[index], lines[index].strip()
-        margin, end = _leading_whitespace(line), index + 1
+        line = lines[index]
+        stripped = lines[index].strip()
+        margin = _leading_whitespace(line)
+        end = index + 1
         if index in closing_lines:
             end = closing_lines[index] + 1
             block = _convert_enclosed_block(stripped, lines[index + 1 : end], level)
@@ -112,7 +115,8 @@ def _convert_blocks(lines: Sequence[str], level: int) -> list[str]:
                 "\n".join(re.sub(r"^\s*> ?", "", quoted_line) for quoted_line in quoted),
             )
         output += indent(block, margin).split("\n")
-        index, quote_start = end, None
+        index = end
+        quote_start = None
     return output
 
 

@@ -33,7 +33,8 @@ _SIDEBAR_CONFIG_NAMES = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
 _WIKI_REMOTE = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
 _WIKI_JS_FIELDS = re.compile(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
-_SAMPLE_PAGES, _SAMPLE_BYTES = 3, 2048
+_SAMPLE_PAGES = 3
+_SAMPLE_BYTES = 2048
 _DOCS_PATH_SETTING = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
 
 
@@ -175,10 +176,8 @@ def _read_mkdocs_layout(config: Path, top_folder: Path) -> SiteLayout:
 
 
 def _read_docusaurus_layout(config: Path) -> SiteLayout:
-    config_folder, source = (
-        config.parent,
-        read_site_file(config, strict=True) if config.name in _DOCUSAURUS_CONFIG_NAMES else "",
-    )
+    config_folder = config.parent
+    source = read_site_file(config, strict=True) if config.name in _DOCUSAURUS_CONFIG_NAMES else ""
     docs_setting = _DOCS_PATH_SETTING.search(source)
     docs_folder = _join_within(
         config_folder.parent, f"{config_folder.name}/{docs_setting[1] if docs_setting else 'docs'}"

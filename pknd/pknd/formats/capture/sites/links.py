@@ -51,7 +51,8 @@ def convert_wiki_links(text: str, page: SourcePage) -> str:
 
     def convert_link(match: re.Match[str]) -> str:
         parts = [part.strip() for part in re.split(r"\\?\|", match[1])]
-        link_text, target = parts[0], parts[-1]
+        link_text = parts[0]
+        target = parts[-1]
         if link_text.lower().endswith(PICTURE_SUFFIXES) and (len(parts) == 1 or not find_page(target)):
             alt = next((option[4:] for option in re.split("[|,]", match[1]) if option.startswith("alt=")), "")
             alt = alt or (target if len(parts) > 1 and re.fullmatch(r"[^=]+ [^=]+", target) else "")
@@ -85,7 +86,8 @@ def rewrite_site_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
         text = _INLINE_LINK.sub(partial(_complete_link, page=page, is_myst=is_myst), text)
     if site.addresses:
         text = _BARE_URL.sub(lambda match: _convert_bare_url(match, page), text)
-    parts, offset = [], 0
+    parts = []
+    offset = 0
     for link in find_links(text):
         if link.form in (LinkForm.INLINE, LinkForm.ELEMENT) and (path := _resolve_target(link.target, page)):
             _, hash_sign, fragment = link.target.partition("#")
@@ -106,7 +108,8 @@ def _complete_link(match: re.Match[str], page: SourcePage, is_myst: bool) -> str
 
     In MyST the target may also be a label, which is replaced by a link to the labelled place.
     """
-    link_text, target = "" if match[3] else match[1], unquote(match[2])
+    link_text = "" if match[3] else match[1]
+    target = unquote(match[2])
     name, _, fragment = target.removeprefix("project:").partition("#")
     if _SCHEME.match(name):
         return match[0]

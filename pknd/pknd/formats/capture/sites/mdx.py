@@ -68,7 +68,9 @@ def unwrap_mdx_blocks(text: str) -> str:
     """Replace each `mdx-code-block` code fence with its content, which is MDX hidden from code formatters."""
     if _WRAPPER_FENCE_LANGUAGE not in text:
         return text
-    lines, output, next_line = text.split("\n"), [], 0
+    lines = text.split("\n")
+    output = []
+    next_line = 0
     for opening_line, (code_end, block_end) in find_fenced_blocks(text).items():
         if lines[opening_line].strip("` \t") == _WRAPPER_FENCE_LANGUAGE:
             output += [*lines[next_line:opening_line], *lines[opening_line + 1 : code_end], ""]
@@ -85,10 +87,12 @@ def convert_mdx(text: str, page: SourcePage) -> str:
     text = replace_between(_IMPORT.sub("", text), _EXPORT, _EXPORT_END, lambda *_: "")
     parts: list[str] = []
     open_components: list[_OpenComponent] = []
-    open_counts, offset = Counter[str](), 0
+    open_counts = Counter[str]()
+    offset = 0
     for tag in _TAG.finditer(text):
         parts.append(text[offset : tag.start()])
-        offset, name = tag.end(), tag[2]
+        offset = tag.end()
+        name = tag[2]
         attributes = {
             key: _attribute_value(page.unmask(value), imports) for key, value in _ATTRIBUTE.findall(tag[3])
         }

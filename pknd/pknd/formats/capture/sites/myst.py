@@ -103,7 +103,9 @@ def convert_directives(text: str, page: SourcePage, level: int = 0) -> str:
     A directive may look like a fenced code block, so call this before `page.mask_code_and_comments` hides
     those.
     """
-    lines, output, index = text.split("\n"), [], 0
+    lines = text.split("\n")
+    output = []
+    index = 0
     directives = [_DIRECTIVE.fullmatch(line) for line in lines]
     if level >= _MAX_DEPTH or not any(directives):
         return text

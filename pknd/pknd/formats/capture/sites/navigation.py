@@ -93,7 +93,8 @@ class _MenuReader:
         self._listed_paths: set[Path] = set()
 
     def entries(self) -> Iterator[MenuEntry]:
-        site, file = self._site, self._site.layout.navigation_file
+        site = self._site
+        file = self._site.layout.navigation_file
         if file is not None and site.generator is Generator.WIKI:
             yield from self._read_sidebar(file)
         elif file is not None and site.generator is Generator.MKDOCS:
@@ -199,7 +200,8 @@ class _MenuReader:
             yield from self._read_page_or_folder(target, label, depth) if target else ()
 
     def _read_docusaurus_sidebar(self, value: Value, depth: int) -> Iterator[MenuEntry]:
-        site, item = self._site, as_mapping(value)
+        site = self._site
+        item = as_mapping(value)
         if self._exceeds_limits(depth):
             return
         if isinstance(value, str):
@@ -290,7 +292,8 @@ class _MenuReader:
                 position_text = as_text(_folder_settings(path).get("position"))
                 header = self._site.pages.get(self._site.find_menu_page(".", path) or path)
             else:
-                position_text, header = "", self._site.pages[path]
+                position_text = ""
+                header = self._site.pages[path]
             fields = header.fields if header else {}
             position_text = position_text or next(filter(None, map(fields.get, POSITION_FIELDS)), "")
             if not position_text and not is_mkdocs and (prefix := NUMBER_PREFIX.match(path.name)):

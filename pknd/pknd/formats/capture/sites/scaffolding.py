@@ -66,7 +66,8 @@ def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
     An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
     pages. Otherwise only a known site's build files, and a wiki's sidebar, header and footer count.
     """
-    name, suffix = path.name, path.suffix.lower()
+    name = path.name
+    suffix = path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_LAYOUT_FILES:
         return True
     if _BUILD_FILE.fullmatch(name) and (

@@ -11,7 +11,8 @@ _TOKEN = re.compile(
     r"""|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|\.\.\.|[\w$]+|\S)""",
     re.DOTALL,
 )
-_OPENING_BRACKETS, _CLOSING_BRACKETS = ("{", "[", "("), ("}", "]", ")")
+_OPENING_BRACKETS = ("{", "[", "(")
+_CLOSING_BRACKETS = ("}", "]", ")")
 _MAX_DEPTH = 40
 
 
@@ -36,7 +37,8 @@ class _ScriptParser:
     def parse_export(self) -> Value:
         if self._peek() in ("{", "["):
             return self._parse_value(0)
-        name, last_object = "", None
+        name = ""
+        last_object = None
         while lexeme := self._next_token():
             if lexeme in ("const", "let", "var"):
                 name = self._next_token()

@@ -55,8 +55,10 @@ class Site:
     def __init__(
         self, layout: SiteLayout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
     ) -> None:
-        self.layout, self.root = layout, root
-        self.generator, self.docs_folder = layout.generator, layout.docs_folder
+        self.layout = layout
+        self.root = root
+        self.generator = layout.generator
+        self.docs_folder = layout.docs_folder
         self.hidden_files = HiddenFiles(root)
         self._is_export = is_export
         base_addresses = [

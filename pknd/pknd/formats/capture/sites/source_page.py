@@ -96,12 +96,14 @@ class SourcePage:
 
         `has_indented_code` says whether indented blocks are code.
         """
-        parts, offset = [], 0
+        parts = []
+        offset = 0
         for begin, end in comment_spans(text, MARKDOWN):
             parts += [text[offset:begin], self.mask(text[begin:end])]
             offset = end
         text = "".join([*parts, text[offset:]])
-        parts, offset = [], 0
+        parts = []
+        offset = 0
         for begin, end, kind in _find_site_code(text, has_indented_code=has_indented_code):
             if kind is StretchKind.FENCED and text.endswith(":::", begin, end):
                 # The marks of Azure DevOps around a diagram are translated.
@@ -122,7 +124,8 @@ class SourcePage:
 
     def _mask_code(self, code: str) -> str:
         """Mask code together with its blank lines."""
-        margin, lines = code.removesuffix(code.lstrip(" \t")), []
+        margin = code.removesuffix(code.lstrip(" \t"))
+        lines = []
         for line in code.split("\n"):
             if not line.strip():
                 self._masked_texts.append(line)
@@ -135,7 +138,9 @@ def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
     if has_indented_code and not _SITE_BLOCK.search(f"\n{text}"):
         # The generator and the renderer agree on this text, and the import has already scanned it this way.
         return find_code(text)
-    indented_code, offset, is_in_tag = [], 0, False
+    indented_code = []
+    offset = 0
+    is_in_tag = False
     for code in find_code(text) if has_indented_code and ("    " in text or "\t" in text) else ():
         for line in _UNINDENTED_LINE.finditer(text, offset, offset := code.end):
             is_in_tag = text.startswith(_SITE_TAG_PREFIXES, line.start())
@@ -151,10 +156,13 @@ def find_fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
 
     Both ends are exclusive line indexes. They are equal if the closing fence is missing.
     """
-    blocks, opening_line, offset = {}, 0, 0
+    blocks = {}
+    opening_line = 0
+    offset = 0
     for begin, end, kind in _find_site_code(text, has_indented_code=False):
         if kind in (StretchKind.FENCED, StretchKind.UNCLOSED):
-            opening_line, offset = opening_line + text.count("\n", offset, begin), begin
+            opening_line = opening_line + text.count("\n", offset, begin)
+            offset = begin
             block_end = opening_line + text.count("\n", begin, end) + 1
             blocks[opening_line] = (block_end - (kind is StretchKind.FENCED), block_end)
     return blocks
@@ -167,9 +175,11 @@ def replace_between(
 
     `replace` returns the new text. It receives the part twice: with its delimiters, and without them.
     """
-    parts, offset = [], 0
+    parts = []
+    offset = 0
     while (opening := begin.search(text, offset)) and (closing := end.search(text, opening.end())):
-        outer, inner = text[opening.start() : closing.end()], text[opening.end() : closing.start()]
+        outer = text[opening.start() : closing.end()]
+        inner = text[opening.end() : closing.start()]
         parts += [text[offset : opening.start()], replace(outer, inner)]
         offset = closing.end()
     return "".join([*parts, text[offset:]])

@@ -76,7 +76,9 @@ def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
     closing_marks: list[str] = []
 
     def convert_block(match: re.Match[str]) -> str:
-        margin, kind, title = match[1], match[2], match[3] or ""
+        margin = match[1]
+        kind = match[2]
+        title = match[3] or ""
         if not kind:
             return margin + closing_marks.pop() if closing_marks else match[0]
         is_plain = kind in ("tab", "html", "define") or kind.endswith("caption")
@@ -108,7 +110,8 @@ def remove_toc_markers(text: str) -> str:
 
 
 def _convert_tag(match: re.Match[str], page: SourcePage) -> str:
-    name, arguments = match[1], match[2]
+    name = match[1]
+    arguments = match[2]
     if name in ("embed", "file", "page-ref", "content-ref"):
         return _convert_link_tag(name, arguments, "", page)
     if name.removeprefix("end") in _LAYOUT_TAGS:

@@ -72,7 +72,8 @@ class _PageTranslator:
 
     def convert(self, original: str, path: Path) -> str:
         """Convert the text `original` to plain Markdown. `path` is its file: the page or an included one."""
-        page, generator = self.page, self.page.site.generator
+        page = self.page
+        generator = self.page.site.generator
         self._include_stack.append(path)
         text = source = original.replace("\r\n", "\n").replace("\r", "\n")
         is_myst = generator is Generator.SPHINX and page.path.is_relative_to(page.site.docs_folder)
@@ -125,7 +126,8 @@ class _PageTranslator:
 
     def _rebase_links(self, text: str, path: Path) -> str:
         """Rewrite the relative links of the included file `path` to be relative to the including page."""
-        parts, offset = [], 0
+        parts = []
+        offset = 0
         for link in find_links(text):
             name, hash_sign, fragment = link.target.partition("#")
             file = join_normalised(path.parent, name.replace("%20", " "))

@@ -61,7 +61,9 @@ _LINK_DEFINITION = re.compile(
 )
 _RAW_HTML_START = re.compile(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
 _RAW_HTML_END = re.compile(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
-_COMMENT_END, _DECLARATION_END, _BLANK_LINE = re.compile("-->"), re.compile(">"), re.compile("^$")
+_COMMENT_END = re.compile("-->")
+_DECLARATION_END = re.compile(">")
+_BLANK_LINE = re.compile("^$")
 _FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
 _DIAGRAM_END = re.compile(r"^ *:{3,}$")
 _FRONT_MATTER_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
@@ -91,7 +93,9 @@ class _BlockReader:
     """Line-by-line parser of Markdown blocks. It tracks the open containers, such as list items."""
 
     def __init__(self, text: str, closed_tags: frozenset[str], code_indent: int) -> None:
-        self._text, self._closed_tags, self._code_indent = text, closed_tags, code_indent
+        self._text = text
+        self._closed_tags = closed_tags
+        self._code_indent = code_indent
         lines = with_line_feeds(text).removeprefix("\ufeff").split("\n")
         self._line_starts = [
             *accumulate((len(line) + 1 for line in lines), initial=int(text[:1] == "\ufeff"))
@@ -189,7 +193,8 @@ class _BlockReader:
         while len(self._containers) < _MAX_DEPTH and (
             opening := _BLOCK_OPENING.match(content := self._strip_indent(rest))
         ):
-            name, indent = opening.lastgroup, len(rest) - len(content)
+            name = opening.lastgroup
+            indent = len(rest) - len(content)
             if self._begins_table(line_index, rest):
                 break
             if name == "quote":
@@ -213,7 +218,8 @@ class _BlockReader:
 
     def _read_block(self, line_index: int, rest: str) -> tuple[int, StretchKind]:
         """Read the block that begins on a line. Return the index of the line after it, and its kind."""
-        content, end = self._strip_indent(rest), line_index + 1
+        content = self._strip_indent(rest)
+        end = line_index + 1
         if content[0] == " ":
             while (line := self._line_in_container(self._next_nonblank_line(end))) and self._strip_indent(
                 line
@@ -237,7 +243,9 @@ class _BlockReader:
     def _read_marked_block(
         self, line_index: int, rest: str, opening: re.Match[str]
     ) -> tuple[int, StretchKind] | None:
-        name, content, end = opening.lastgroup, opening.string, line_index + 1
+        name = opening.lastgroup
+        content = opening.string
+        end = line_index + 1
         if name == "fence":
             return self._read_fenced_code(
                 end, opening[0], min(self._code_indent, len(rest) - len(content) + 4)
@@ -312,7 +320,8 @@ class _BlockReader:
         if _HEADING_UNDERLINE.fullmatch(self._strip_indent(self._line_in_container(last + 1) or "")):
             return last + 2
         if is_term:
-            self._description_line, last = next_index, line_index
+            self._description_line = next_index
+            last = line_index
         return last + 1
 
     def _ends_paragraph(self, line_index: int, *, allows_underline: bool = True) -> bool:

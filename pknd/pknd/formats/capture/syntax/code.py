@@ -66,7 +66,8 @@ def find_non_prose(text: str, *, has_indented_code: bool = True) -> list[Stretch
 
 
 def _scan_non_prose(raw_text: str, has_indented_code: bool) -> list[Stretch]:
-    text, stretches = with_line_feeds(raw_text), list[Stretch]()
+    text = with_line_feeds(raw_text)
+    stretches = list[Stretch]()
     closed_tags = closed_elements(text)
     # In HTML, indentation is only layout and makes no code.
     for block in split_blocks(
@@ -116,7 +117,8 @@ def blank_stretches(text: str, stretches: Iterable[Stretch], filler: str = "`") 
 
     The default is a backtick, since that is neither a space nor a part of a word.
     """
-    parts, offset = [], 0
+    parts = []
+    offset = 0
     for begin, end, _ in stretches:
         parts += [text[offset:begin], filler * (end - begin)]
         offset = end
@@ -142,26 +144,32 @@ def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> I
 
     The scan goes from left to right, since the first special character decides what the later ones mean.
     """
-    offset, end = block.begin, block.end
+    offset = block.begin
+    end = block.end
     run_ends_by_length = defaultdict[int, list[int]](list)
     for run in _BACKTICKS.finditer(text, offset, end):
         run_ends_by_length[len(run[0])].append(run.end())
-    open_brackets, last_link = list[int](), -1
+    open_brackets = list[int]()
+    last_link = -1
     while match := _INLINE_SPECIAL_CHAR.search(text, offset, end):
         char, (begin, offset), kind = match[0], match.span(), None
         if char == "\\":
             offset += 1
             kind = StretchKind.LITERAL if text.startswith(("[", "]", "<"), begin + 1) else None
         elif char == "`" and (backticks := _BACKTICKS.match(text, begin, end)):
-            offset, ends = backticks.end(), run_ends_by_length[len(backticks[0])]
+            offset = backticks.end()
+            ends = run_ends_by_length[len(backticks[0])]
             if (index := bisect_left(ends, offset + 1)) < len(ends):
-                offset, kind = ends[index], StretchKind.INLINE_CODE
+                offset = ends[index]
+                kind = StretchKind.INLINE_CODE
         elif char == "$":
             if formula := _match_formula(text, begin, end):
-                offset, kind = formula.end(), StretchKind.FORMULA
+                offset = formula.end()
+                kind = StretchKind.FORMULA
         elif char == "<":
             if tag := (TAG if is_markup(text, begin, closed_tags) else _AUTOLINK).match(text, begin, end):
-                offset, kind = tag.end(), StretchKind.HTML
+                offset = tag.end()
+                kind = StretchKind.HTML
         elif char == "[":
             if (wiki_link := WIKI_LINK.match(text, begin, end)) and not LINK_DESTINATION.match(
                 text, wiki_link.end()
@@ -174,9 +182,12 @@ def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> I
             is_picture = opening > 0 and text[opening - 1] == "!"
             if text.startswith("(", offset) and opening <= last_link and not is_picture:
                 # It has no opening bracket, or another link inside.
-                begin, offset, kind = offset, offset + 1, StretchKind.LITERAL
+                begin = offset
+                offset = offset + 1
+                kind = StretchKind.LITERAL
             elif target := _LINK_TARGET.match(text, offset, end):
-                offset, last_link = target.end(), last_link if is_picture else opening
+                offset = target.end()
+                last_link = last_link if is_picture else opening
         if kind is not None:
             yield Stretch(begin, offset, kind)
 

@@ -19,7 +19,8 @@ from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.scan_cache import cached_scan
 
-MARKDOWN, HTML = "text/markdown", "text/html"
+MARKDOWN = "text/markdown"
+HTML = "text/html"
 COMMENT_OPENERS = ("%%", "<!--")
 Span = tuple[int, int]
 
@@ -169,7 +170,9 @@ class _CommentScanner:
     """Scanner that finds hidden comments in Markdown in one pass, skipping those inside code."""
 
     def __init__(self, text: str, *, skip_code: bool = True, skip_batch_loops: bool = True) -> None:
-        self._text, self._skip_code, self._skip_batch_loops = text, skip_code, skip_batch_loops
+        self._text = text
+        self._skip_code = skip_code
+        self._skip_batch_loops = skip_batch_loops
         self._loop_end = 0
         self._budget = _MAX_PASSES * len(text)
         self._offsets_by_pattern: dict[str, list[int]] = {}
@@ -178,7 +181,8 @@ class _CommentScanner:
             self._backtick_runs[len(run[0])].append(run.start())
 
     def find_comments(self) -> Iterator[Span]:
-        offset, last_mark = 0, max(map(self._text.rfind, COMMENT_OPENERS))
+        offset = 0
+        last_mark = max(map(self._text.rfind, COMMENT_OPENERS))
         while offset <= last_mark and (token := _TOKEN.search(self._text, offset)):
             if token["html"] or token["percents"]:
                 end = (
@@ -193,7 +197,8 @@ class _CommentScanner:
                 offset = self._code_end(token)
 
     def _html_comment_end(self, begin: int) -> int | None:
-        end, size = self._next_match_offset("-->", begin + 2), len(self._text)
+        end = self._next_match_offset("-->", begin + 2)
+        size = len(self._text)
         if self._begins_line(begin):
             return min(end + 3, size)
         is_mention = (
@@ -202,8 +207,10 @@ class _CommentScanner:
         return None if end == size or is_mention else end + 3
 
     def _percent_comment_end(self, begin: int) -> int | None:
-        text, content_start = self._text, begin + 2
-        end, size = self._next_match_offset(_PERCENT_DELIMITER, content_start), len(text)
+        text = self._text
+        content_start = begin + 2
+        end = self._next_match_offset(_PERCENT_DELIMITER, content_start)
+        size = len(text)
         if self._skip_batch_loops and self._is_in_batch_loop(begin):
             return None
         if _FORMAT_STRING_PREFIX.search(text, max(0, begin - _LOOKBEHIND_CHARS), begin):
@@ -281,7 +288,8 @@ class _CommentScanner:
         return offset
 
     def _fence_end(self, token: re.Match[str]) -> int:
-        fence, margin = token["fence"], token["margin"]
+        fence = token["fence"]
+        margin = token["margin"]
         max_indent = len(margin.expandtabs(4)) + 3
         closing = rf"\n[ \t>]{{0,{max_indent}}}{fence[0]}{{{len(fence)},}}[ \t\r]*$"
         # An open fence ends with its quotation or its list.
@@ -294,7 +302,9 @@ class _CommentScanner:
 
     def _indented_code_end(self, token: re.Match[str]) -> int:
         """Return the offset where an indented code block ends. `token` is the indent of its first line."""
-        text, previous_end, min_indent = self._text, token.start(), 4
+        text = self._text
+        previous_end = token.start()
+        min_indent = 4
         while previous_end and text[previous_end - 1].isspace():
             previous_end -= 1
         if previous_end:

@@ -65,7 +65,8 @@ def raw_hashtags(text: str) -> list[str]:
 
 def _deliberate_code(body: str) -> Iterator[Stretch]:
     """Yield the code that the author wrote on purpose, not by a stray backtick, fence or indentation."""
-    text, code_ranges = with_line_feeds(body), find_code(body)
+    text = with_line_feeds(body)
+    code_ranges = find_code(body)
     kinds = {code.kind for code in code_ranges}
     # In a list, one level too many makes code.
     code_starts = (

@@ -53,7 +53,8 @@ def title_from_subheading(body: str, stem: str) -> str:
     whose name is just a slug, but not of `Monday.md`.
     """
     level, heading = leading_heading(body)
-    stem_words, heading_words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))
+    stem_words = set(_WORD.findall(stem.casefold()))
+    heading_words = set(_WORD.findall(heading.casefold()))
     if not heading or not stem_words or _DATE.search(stem):
         return ""
     if stem_words <= heading_words:
@@ -69,7 +70,8 @@ def leading_heading(body: str) -> tuple[int, str]:
     """Return the level and the plain text of the heading that a text begins with, or else 0 and ""."""
     opening = body[:_TITLE_SEARCH_CHARS]
     # The middle mark of a conflict is no underline.
-    opening, offset = _CONFLICT_START.split(opening, 1)[0], 0
+    opening = _CONFLICT_START.split(opening, 1)[0]
+    offset = 0
     while offset < len(opening):
         if (match := _HEADING.match(opening, offset)) is not None:
             level = int(match["level"] or len(match["marks"] or "#"))

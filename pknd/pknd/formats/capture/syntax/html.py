@@ -86,21 +86,26 @@ def title_and_text(source: str) -> tuple[str | None, str]:
 def without_hidden(source: str) -> str:
     """Remove invisible HTML: comments, scripts, and elements hidden by `hidden_tag` or an inline style."""
     source = _INVISIBLE_MARKUP.sub("", source)
-    visible_parts, offset, hidden_tag = [], 0, ""
+    visible_parts = []
+    offset = 0
+    hidden_tag = ""
     outer, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden_tag` one.
     for tag in _NAMED_TAG.finditer(source) if _HIDING_HINT.search(source) else ():
-        is_end, name = bool(tag[1]), tag[2].lower()
+        is_end = bool(tag[1])
+        name = tag[2].lower()
         if hidden_tag and is_end and inner[name]:
             inner[name] -= 1
         elif hidden_tag and is_end and (name == hidden_tag or outer[name]):
-            offset, hidden_tag = tag.end() if name == hidden_tag else tag.start(), ""
+            offset = tag.end() if name == hidden_tag else tag.start()
+            hidden_tag = ""
             outer[name] -= offset == tag.start()
         elif (
             hidden_tag
             and name in _IMPLICITLY_ENDED_BY.get(hidden_tag, ())
             and not any(inner[container] for container in _CONTAINER_ELEMENTS)
         ):
-            offset, hidden_tag = tag.start(), ""
+            offset = tag.start()
+            hidden_tag = ""
         elif hidden_tag:
             inner[name] += not is_end
         else:
@@ -108,7 +113,8 @@ def without_hidden(source: str) -> str:
         if not hidden_tag and not is_end and _is_hidden(name, tag[3]):
             visible_parts.append(source[offset : tag.start()])
             outer[name] = max(outer[name] - 1, 0)
-            offset, inner = tag.end(), Counter()
+            offset = tag.end()
+            inner = Counter()
             hidden_tag = "" if name in _VOID_ELEMENTS or tag[3].endswith("/>") else name
     return "".join(visible_parts) + ("" if hidden_tag else source[offset:])
 

@@ -132,14 +132,17 @@ class _DocumentConverter(MarkdownConverter):
         return [Block(as_fenced_code(code, language[1] if language else ""))]
 
     def _convert_callout(self, element: Element, level: int) -> list[Block]:
-        title, summary = element.get("title") or "", element.find("summary")
+        title = element.get("title") or ""
+        summary = element.find("summary")
         if summary is not None:
             title = "".join(summary.itertext())
             summary.clear(keep_tail=True)
-        title, inner = escape_document_text(title).strip(), self.convert_blocks(element, level)
+        title = escape_document_text(title).strip()
+        inner = self.convert_blocks(element, level)
         if self._cell_depth:
             return [Block(wrap_text(title, "**", "**")), *inner]
-        kind, fold = element.get("data-callout") or "note", "-" if tag_name(element) == "details" else ""
+        kind = element.get("data-callout") or "note"
+        fold = "-" if tag_name(element) == "details" else ""
         head = f"[!{kind}]{fold} {title or ('Details' if fold else '')}".strip()
         return [Block(as_blockquote(f"{head}\n\n{join_blocks(inner)}".strip()))]
 
@@ -228,10 +231,8 @@ class _DocumentConverter(MarkdownConverter):
         return self._anchor_markup(element) + text
 
     def _convert_picture(self, element: Element) -> str:
-        source, alt_text = (
-            CONTROL_CHARS.sub("", element.get("src") or ""),
-            escape_document_text(element.get("alt")).strip(),
-        )
+        source = CONTROL_CHARS.sub("", element.get("src") or "")
+        alt_text = escape_document_text(element.get("alt")).strip()
         if not source or source.startswith("data:"):
             return alt_text
         width = element.get("width") or ""

@@ -43,7 +43,8 @@ CONTROL_CHARS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff
 _SYNTAX_CHARS = "`*<[_"
 _SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
 _HORIZONTAL_RULE = re.compile(r"[-=_*]{2,}")
-_CHECKED, _UNCHECKED = "[x] ", "[ ] "
+_CHECKED = "[x] "
+_UNCHECKED = "[ ] "
 _LINE_BREAK = "  \n"
 
 Element = Any
@@ -221,7 +222,8 @@ class MarkdownConverter:
     def _convert_list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
         has_checkboxes = "--en-todo:true" in _style(element)
         lines: list[str] = []
-        number, bullet = _int_attribute(element, "start") - 1, ""
+        number = _int_attribute(element, "start") - 1
+        bullet = ""
         for child in _list_items(element):
             name = tag_name(child)
             if name in ("ul", "ol") and lines:
@@ -271,7 +273,8 @@ class MarkdownConverter:
         if name == "br":
             return _LINE_BREAK
         if name == "img":
-            source, alt_text = element.get("src") or "", self._escape(element.get("alt"))
+            source = element.get("src") or ""
+            alt_text = self._escape(element.get("alt"))
             return (
                 f"![{alt_text}]({link_target(source)})"
                 if source and not source.startswith("data:")
@@ -332,7 +335,8 @@ def rows_of(table: Element) -> list[list[Element]]:
 def markdown_table(rows: Sequence[Sequence[Element]], text_of: Callable[[Element], str]) -> str:
     """Build a Markdown table with the first row as header. `text_of` converts one HTML cell to Markdown."""
     grid = list(_cell_grid(rows))
-    width, lines = max(map(len, grid)), list[str]()
+    width = max(map(len, grid))
+    lines = list[str]()
     for row in grid:
         cells = ["" if cell is None else text_of(cell).replace("|", "\\|") for cell in row]
         cells = ["<br>".join(filter(None, map(str.strip, cell.split("\n")))) for cell in cells]
@@ -426,7 +430,8 @@ def code_block_text(element: Element) -> str:
     """Return the text of a code block, whose lines may be `div` elements or end in `br`."""
     for line_end in element.iter("br"):
         line_end.tail = "\n" + CONTROL_CHARS.sub(" ", line_end.tail or "")
-    lines, pending = list[str](), [element.text or ""]
+    lines = list[str]()
+    pending = [element.text or ""]
     for child in [*element, None]:
         if (child is None or tag_name(child) == "div") and (text := "".join(pending)).strip():
             lines.append(text.strip("\n"))
@@ -434,7 +439,8 @@ def code_block_text(element: Element) -> str:
             text = "".join(child.itertext()) if tag_name(child) else ""
             if tag_name(child) == "div":
                 lines.append(text.rstrip("\n"))
-                pending, text = [], ""
+                pending = []
+                text = ""
             pending += (text, child.tail or "")
     return "\n".join(lines)
 

@@ -179,7 +179,8 @@ def with_plain_destinations(body: str) -> str:
 
     `{% link a.md %}` becomes `a.md`, `a b.md` becomes `a%20b.md`, and `a.png =80x60` becomes `a.png`.
     """
-    parts, offset = [], 0
+    parts = []
+    offset = 0
     for link in find_links(body):
         target = _resolve_template(link.target)
         is_bare = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"

@@ -28,7 +28,8 @@ def displayed_text(root: Element | None, is_skipped: Callable[[Element], bool] =
 
     if root is None:
         return ""
-    parts, walk = [], etree.iterwalk(root, events=("start", "end", "comment", "pi"))
+    parts = []
+    walk = etree.iterwalk(root, events=("start", "end", "comment", "pi"))
     for event, element in walk:
         if event != "start":
             parts.append(element.tail)
@@ -53,9 +54,11 @@ def lost_words(before: str, after: str) -> tuple[str, ...]:
     """List the first few words that occur less often after a conversion than before it."""
     if not before or max(len(before), len(after)) > _MAX_TEXT_CHARS:
         return ()
-    old_words, new_words = words_in(before), words_in(after)
+    old_words = words_in(before)
+    new_words = words_in(after)
     # Markup may divide a word or join two, so each suspect is also looked for without the gaps.
-    old_letters, new_letters = "".join(old_words), "".join(new_words)
+    old_letters = "".join(old_words)
+    new_letters = "".join(new_words)
     suspects = islice(
         Counter(old_words) - Counter(new_words), _MAX_SEARCHED_CHARS // (len(before) + len(after) + 1)
     )

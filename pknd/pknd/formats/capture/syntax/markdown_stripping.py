@@ -157,7 +157,9 @@ def traced_markdown(text: str) -> TracedText:
     traced = TracedText(text)
     if _ANY_SYNTAX.search(text) is None:
         return traced
-    parts, backtick_edits, offset = list[str](), list[tuple[int, int, str]](), 0
+    parts = list[str]()
+    backtick_edits = list[tuple[int, int, str]]()
+    offset = 0
     for begin, end, kind in _code_in(text) if "`" in text or "~~~" in text else ():
         code = text[begin:end]
         parts += [text[offset:begin], code.translate(_MASK_TABLE)]
@@ -206,7 +208,8 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
 
     text = without_conflict_marks(text.replace(_DELIMITER, ""))
     if "`" in text or "~~~" in text:
-        parts, offset = [], 0
+        parts = []
+        offset = 0
         for begin, end, kind in _code_in(text) if has_blocks else find_inline_code(text, 0, len(text)):
             code = text[begin:end]
             code_text = (

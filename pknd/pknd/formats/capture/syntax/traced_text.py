@@ -20,13 +20,17 @@ class TracedText:
     """Text that remembers the edits that made it, so that its offsets can be mapped back to the source."""
 
     def __init__(self, text: str, parent: TracedText | None = None) -> None:
-        self.text, self._parent = text, parent
+        self.text = text
+        self._parent = parent
         self._edits: list[tuple[int, int, int, int]] = []
         """Each replacement's beginning and end here, then those of the replaced part."""
 
     def with_edits(self, edits: Iterable[tuple[int, int, str]]) -> TracedText:
         """Return the text with edits applied. Each is (begin, end, replacement), in the order of the text."""
-        edited, parts, offset, length = TracedText("", self), list[str](), 0, 0
+        edited = TracedText("", self)
+        parts = list[str]()
+        offset = 0
+        length = 0
         for begin, end, replacement in edits:
             parts += [self.text[offset:begin], replacement]
             length += begin - offset + len(replacement)

@@ -95,13 +95,15 @@ def _parse_transcript(source: str) -> Transcript | None:
 
 
 def transcript_of(paragraphs: list[Paragraph]) -> Transcript:
-    parts, last_speaker = [], None
+    parts = []
+    last_speaker = None
     for _, text, speaker in paragraphs:
         # A repeated name would break a phrase that goes on in the next paragraph.
         parts.append(text if speaker in (None, last_speaker) else f"{speaker}: {text}")
         last_speaker = speaker or last_speaker
     transcript = Transcript("\n\n".join(parts))
-    transcript.paragraphs, transcript._starts = paragraphs, [0]
+    transcript.paragraphs = paragraphs
+    transcript._starts = [0]
     for part in parts[:-1]:
         transcript._starts.append(transcript._starts[-1] + len(part) + 2)
     return transcript
@@ -109,7 +111,8 @@ def transcript_of(paragraphs: list[Paragraph]) -> Transcript:
 
 def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
     """Yield each cue's start and end in seconds, and its lines. Empty lines may be missing or doubled."""
-    lines, is_vtt = source.lstrip("\ufeff").splitlines(), "WEBVTT" in source[:110]
+    lines = source.lstrip("\ufeff").splitlines()
+    is_vtt = "WEBVTT" in source[:110]
     timings = [(index, match) for index, line in enumerate(lines) if (match := _TIMING.match(line.lstrip()))]
     ends = [index for index, _ in timings[1:]] + [len(lines)]
     for (index, timing), end in zip(timings, ends, strict=False):
@@ -136,9 +139,11 @@ def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
 
 def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
     """Yield the lines of each cue without markup. Rolling captions repeat lines, which are left out."""
-    previous_lines, previous_end = list[Paragraph](), 0
+    previous_lines = list[Paragraph]()
+    previous_end = 0
     for start, end, lines in _parse_cues(source):
-        cue_lines, voice = [], None
+        cue_lines = []
+        voice = None
         for line in lines:
             for number, part in enumerate(_VOICE_TAG.split(line)):
                 if number % 2:
@@ -153,7 +158,8 @@ def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
         repeated = next((size for size in sizes if previous_lines[-size:] == cue_lines[:size]), 0)
         if cue_lines[repeated:]:
             yield [line._replace(seconds=start) for line in cue_lines[repeated:]]
-        previous_lines, previous_end = cue_lines, end
+        previous_lines = cue_lines
+        previous_end = end
 
 
 def _clean_text(text: str) -> str:
@@ -190,7 +196,9 @@ def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
 
 def _join_into_paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
     """Join lines into paragraphs. A line without a speaker continues the previous speaker's turn."""
-    first, texts, number = Paragraph(0, ""), list[str](), 1
+    first = Paragraph(0, "")
+    texts = list[str]()
+    number = 1
     for line in lines:
         if texts and number < _MAX_PARAGRAPHS:
             max_seconds = (
@@ -199,7 +207,8 @@ def _join_into_paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
             is_new_speaker = line.speaker not in (None, first.speaker)
             if is_new_speaker or not 0 <= line.seconds - first.seconds < max_seconds:
                 yield first._replace(text=_join_lines(texts))
-                texts, number = [], number + 1
+                texts = []
+                number = number + 1
         first = first if texts else line
         texts.append(line.text)
     if texts:

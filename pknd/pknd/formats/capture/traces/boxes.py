@@ -135,7 +135,9 @@ def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
         for box in read_boxes(read, table.begin, table.end)
     }
     offset_bytes = 8 if b"co64" in tables else 4
-    offsets, runs, sizes = tables[b"co64" if offset_bytes == 8 else b"stco"], tables[b"stsc"], tables[b"stsz"]
+    offsets = tables[b"co64" if offset_bytes == 8 else b"stco"]
+    runs = tables[b"stsc"]
+    sizes = tables[b"stsz"]
     samples_from_chunk = {}
     for _ in range(runs.read_int(4)):
         first_chunk = runs.read_int(4)
@@ -143,7 +145,8 @@ def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
         runs.read_int(4)
     uniform_size = sizes.read_int(4)
     sizes.read_int(4)
-    count, samples = offsets.read_int(4), 0
+    count = offsets.read_int(4)
+    samples = 0
     if count > _MAX_CHUNKS:
         raise BadFormat
     for chunk in range(1, count + 1):
@@ -200,7 +203,9 @@ def _item_ranges(read: ReadAt, locations: Box, data_offset: int) -> Iterator[tup
     table = _IntReader(read(locations.begin, locations.end - locations.begin))
     version = table.read_int(4) >> 24
     sizes = table.read_int(2)
-    offset_bytes, length_bytes, base_bytes = sizes >> 12, sizes >> 8 & 15, sizes >> 4 & 15
+    offset_bytes = sizes >> 12
+    length_bytes = sizes >> 8 & 15
+    base_bytes = sizes >> 4 & 15
     index_bytes = sizes & 15 if version else 0
     for _ in range(table.read_int(4 if version == 2 else 2)):
         item_id = table.read_int(4 if version == 2 else 2)

@@ -13,14 +13,18 @@ from collections.abc import Iterator
 
 from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt
 
-JPEG_SIGNATURE, PNG_SIGNATURE = b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n"
+JPEG_SIGNATURE = b"\xff\xd8\xff"
+PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 _EXIF_PREFIX = b"Exif\0\0"
 _NEEDED_APP_SEGMENTS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
 """JPEG application segments that are needed for display, with the prefix of each."""
-_COMMENT_MARKER, _SCAN_MARKER, _END_MARKER = 0xFE, 0xDA, 0xD9
+_COMMENT_MARKER = 0xFE
+_SCAN_MARKER = 0xDA
+_END_MARKER = 0xD9
 _MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
 """Pattern for a JPEG marker that starts a segment or ends the picture."""
-_FIRST_WINDOW_BYTES, _WINDOW_BYTES = 4096, 1024 * 1024
+_FIRST_WINDOW_BYTES = 4096
+_WINDOW_BYTES = 1024 * 1024
 _MAX_SEGMENT_BYTES = 64 * 1024
 _PNG_METADATA_CHUNKS = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
 _WEBP_IMAGE_CHUNKS = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
@@ -32,7 +36,8 @@ _ORIENTATION_TAG = 0x0112
 def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
     """List the changes that remove a JPEG's metadata, and any data after its end."""
     changes: list[Change] = []
-    offset, orientation = 2, 1
+    offset = 2
+    orientation = 1
     while offset < size:
         head = read(offset, 4)
         if _MARKER.match(head) is None:

@@ -119,7 +119,8 @@ def _nest_lists(parent: Element) -> None:
         if child.tag != "p" or (marker := _LIST_MARKER.match(child.text or "")) is None:
             open_lists.clear()
             continue
-        level, label = int(marker[1]), marker[2]
+        level = int(marker[1])
+        label = marker[2]
         number = int(label[:-1]) if _NUMBER_LABEL.fullmatch(label) else None
         is_listed = number is not None or label == BULLET
         list_element = None

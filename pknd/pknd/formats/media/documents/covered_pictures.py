@@ -24,7 +24,8 @@ _RTF_CONTROL_WORD = re.compile(r"\\(par|shp|do|nonshppict\s*\{\\pict|pict)\b")
 
 def word_covered_pictures(root: Element) -> list[int]:
     def may_cover(shape: Element) -> bool:
-        name, style = local_name(shape), shape.get("style", "").replace(" ", "")
+        name = local_name(shape)
+        style = shape.get("style", "").replace(" ", "")
         if name in _VML_SHAPES:
             switches = {shape.get("filled"), *(fill.get("on") for fill in shape.iterfind("{*}fill"))}
             is_filled = switches.isdisjoint(("f", "false")) or shape.find("{*}imagedata") is not None
@@ -54,7 +55,9 @@ def odf_covered_pictures(root: Element, style_of: Callable[[Element], Mapping[st
 
 
 def rtf_covered_pictures(source: str) -> list[int]:
-    paragraph, pictures, shapes = 0, [], []
+    paragraph = 0
+    pictures = []
+    shapes = []
     for control_word in _RTF_CONTROL_WORD.findall(source) if "\\pict" in source else ():
         paragraph += control_word == "par"
         if control_word == "pict":
@@ -74,7 +77,10 @@ def _find_covered_pictures(
     root: Element, is_picture: Callable[[Element], bool], may_cover: Callable[[Element], bool]
 ) -> list[int]:
     """Return the numbers, from 1, of the pictures that a shape may cover."""
-    paragraph, pictures, shapes, covered = 0, [], [], set[int]()
+    paragraph = 0
+    pictures = []
+    shapes = []
+    covered = set[int]()
     for node in root.iter("{*}p", *(f"{{*}}{name}" for name in _GRAPHIC_TAGS)):
         paragraph += local_name(node) == "p"
         if is_picture(node):

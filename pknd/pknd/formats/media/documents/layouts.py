@@ -28,15 +28,18 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         SIMPLE_LAYOUT_NOTICE, ""
     )
     picture_numbers: dict[str, int] = {}
-    lost, lost_pictures = lost_words(extraction.expected_text, " ".join(root.itertext())), 0
+    lost = lost_words(extraction.expected_text, " ".join(root.itertext()))
+    lost_pictures = 0
     for picture in root.iter("img"):
-        name, alt_text = picture.get("src", ""), picture.get("alt", "")
+        name = picture.get("src", "")
+        alt_text = picture.get("alt", "")
         if suffix_of(name) in PICTURE_TYPES and len(picture_numbers) < _MAX_PICTURES:
             picture.set("src", str(picture_numbers.setdefault(name, len(picture_numbers))))
         else:
             lost_pictures += 1
             picture.attrib.clear()
-            picture.tag, picture.text = "em", f"[{alt_text or 'A picture'}: see the original file]"
+            picture.tag = "em"
+            picture.text = f"[{alt_text or 'A picture'}: see the original file]"
     if extraction.problem is not None:
         root.insert(0, note := make_element("p"))
         make_element(

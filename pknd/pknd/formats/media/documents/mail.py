@@ -33,7 +33,8 @@ def _add_part(part: Message, extraction: Extraction) -> None:
     extraction.add_text("\n".join(f"{name}: {part[name]}" for name in _SHOWN_HEADERS if part[name]))
     if (subject := " ".join(part.get("Subject", "").split())) != extraction.title:
         extraction.add_text(subject)
-    content_type, name = part.get_content_type(), part.get_filename("")
+    content_type = part.get_content_type()
+    name = part.get_filename("")
     extraction.add_text(name and f"Attachment: {name}")
     if content_type in _ENCRYPTED_TYPES:
         extraction.problem = ExtractionProblem.ENCRYPTED

@@ -24,7 +24,8 @@ BUILT_IN_FORMATS = {
     45: "mm:ss", 46: "[h]:mm:ss", 47: "mm:ss.0", 48: "##0.0E+0", 49: "@",
     **dict.fromkeys((*range(27, 32), *range(34, 37), *range(50, 59)), "yyyy-mm-dd"),
 }  # fmt: skip
-DAY_ZERO, DAY_ZERO_1904 = datetime(1899, 12, 30), datetime(1904, 1, 1)
+DAY_ZERO = datetime(1899, 12, 30)
+DAY_ZERO_1904 = datetime(1904, 1, 1)
 _MAX_CODE_CHARS = 255
 _TOKEN = re.compile(
     r'(?is)"[^"]*"?|[\\_*].|\[[^\]]*\]|general|am/pm|a/p|e[+-]|a{3,}|b[12]|b{2,}|y+|m+|d+|h+|s+|.'
@@ -158,7 +159,8 @@ def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
 
 def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
     point = tokens.index(".") if "." in tokens else len(tokens)
-    remaining, is_grouped = [], False
+    remaining = []
+    is_grouped = False
     for index, token in enumerate(tokens):
         if token != "," or not index or tokens[index - 1] not in (*_DIGIT_PADDING, ","):  # noqa: S105
             remaining.append(token)
@@ -167,7 +169,8 @@ def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
         else:
             value /= 1000
     point = remaining.index(".") if "." in remaining else len(remaining)
-    integer_tokens, decimal_tokens = tuple(remaining[:point]), remaining[point + 1 :]
+    integer_tokens = tuple(remaining[:point])
+    decimal_tokens = remaining[point + 1 :]
     rounded = _EXACT_CONTEXT.quantize(
         value, Decimal(1).scaleb(-sum(token in _DIGIT_PADDING for token in decimal_tokens))
     )
@@ -189,7 +192,9 @@ def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False
     if not any(token in _DIGIT_PADDING for token in tokens):
         tokens = (*tokens, "#")
     first = next(index for index, token in enumerate(tokens) if token in _DIGIT_PADDING)
-    remaining, parts, count = list(digits), [], 0
+    remaining = list(digits)
+    parts = []
+    count = 0
     for index in reversed(range(len(tokens))):
         if tokens[index] not in _DIGIT_PADDING:
             parts.append(_literal_text(tokens[index]))
@@ -202,7 +207,8 @@ def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False
 
 
 def _format_fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
-    begin, end = slash, slash + 1
+    begin = slash
+    end = slash + 1
     while begin and tokens[begin - 1] in _DIGIT_PADDING:
         begin -= 1
     while end < len(tokens) and (tokens[end] in _DIGIT_PADDING or tokens[end].isdigit()):
@@ -210,7 +216,8 @@ def _format_fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
     divisor_code = "".join(tokens[slash + 1 : end])
     fixed_divisor = int(divisor_code) if divisor_code.isdigit() else 0
     divisor = fixed_divisor or Fraction(value).limit_denominator(10 ** len(divisor_code) - 1).denominator
-    whole, numerator = 0, int(_EXACT_CONTEXT.to_integral_value(value * divisor))
+    whole = 0
+    numerator = int(_EXACT_CONTEXT.to_integral_value(value * divisor))
     if any(token in _DIGIT_PADDING for token in tokens[:begin]):
         whole, numerator = divmod(numerator, divisor)
     text = _fill_placeholders(str(whole) if whole or not numerator else "", tokens[:begin])
@@ -248,7 +255,8 @@ def _format_datetime(value: float, tokens: _Tokens, day_zero: datetime) -> str:
             return next(fraction, "0")
         if not _TIME_TOKEN.fullmatch(token):
             return "" if token == '""' else _literal_text(tokens[index])  # noqa: S105
-        unit, length = token.strip("[")[0], len(token.strip("[]"))
+        unit = token.strip("[")[0]
+        length = len(token.strip("[]"))
         if token.startswith("["):
             return str(int(seconds // {"h": 3600, "m": 60, "s": 1}[unit])).zfill(length)
         if unit in "yb":

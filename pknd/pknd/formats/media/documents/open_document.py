@@ -37,7 +37,8 @@ from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
 from pknd.formats.media.facts import PICTURE_TYPES, HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
-_MANIFEST, _CONTENT = "META-INF/manifest.xml", "content.xml"
+_MANIFEST = "META-INF/manifest.xml"
+_CONTENT = "content.xml"
 _CHARACTER_BY_TAG = {"s": " ", "tab": "\t", "line-break": "\n"}
 _NON_TEXT_TAGS = frozenset(
     {
@@ -251,7 +252,9 @@ class _BlockConverter:
                 self._add_element(child, parent)
 
     def _add_paragraph(self, source: Element, parent: Element) -> None:
-        style, label, self._pending_label = self._styles.properties_of(source), self._pending_label, ""
+        style = self._styles.properties_of(source)
+        label = self._pending_label
+        self._pending_label = ""
         is_title = "title" in style or get_attribute(source, "style-name") == "Title"
         is_slide_title = any(
             get_attribute(frame, "class") == "title" for frame in source.iterancestors("{*}frame")
@@ -268,7 +271,8 @@ class _BlockConverter:
                     self._styles.list_styles.get(OUTLINE_STYLE, {}), level - 1
                 )
                 label = label and f"{label} "
-        paragraph, floating = make_element(f"h{min(level, 6)}" if level else "p", parent), make_element("div")
+        paragraph = make_element(f"h{min(level, 6)}" if level else "p", parent)
+        floating = make_element("div")
         self._add_inline_content(
             source, make_element("s", paragraph) if is_struck(style) else paragraph, floating
         )
@@ -350,12 +354,15 @@ def _read_sheets(
             elif has_ancestor(table, "{*}table", "{*}dde-link"):
                 continue
             elif name == "table":
-                finished_sheet, sheet = sheet, None
+                finished_sheet = sheet
+                sheet = None
                 if finished_sheet is not None:
                     finished_sheet.add_to_extraction()
                 for floating_block in (*floating_blocks, *map(converter.convert, node.iterfind("{*}shapes"))):
                     extraction.add_block(floating_block)
-                row, column_styles, floating_blocks = 0, [], []
+                row = 0
+                column_styles = []
+                floating_blocks = []
             else:
                 sheet = sheet or Sheet(get_attribute(table, "name"), extraction)
                 is_hidden = get_attribute(node, "visibility") in ("collapse", "filter") or any(
@@ -389,7 +396,8 @@ def _put_row(
     sheet: Sheet, source: Element, rows: range, column_styles: list[str], converter: _BlockConverter
 ) -> list[Element]:
     """Add a possibly repeated row to a sheet. Return the comments and drawings of its visible cells."""
-    column, floating_blocks = 0, []
+    column = 0
+    floating_blocks = []
     for table_cell in source:
         columns = range(
             column, column := column + parse_int(get_attribute(table_cell, "number-columns-repeated"))

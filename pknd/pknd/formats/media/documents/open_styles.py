@@ -88,10 +88,8 @@ def _parse_list_level(level: Element) -> ListLevel:
         return ListLevel(BULLET)
     depth = min(parse_int(get_attribute(level, "level")), 9)
     first = max(1, depth - parse_int(get_attribute(level, "display-levels")) + 1)
-    numbers, style = (
-        ".".join(f"%{number}" for number in range(first, depth + 1)),
-        get_attribute(level, "num-format"),
-    )
+    numbers = ".".join(f"%{number}" for number in range(first, depth + 1))
+    style = get_attribute(level, "num-format")
     label = (
         get_attribute(level, "num-prefix") + (numbers if style else "") + get_attribute(level, "num-suffix")
     )

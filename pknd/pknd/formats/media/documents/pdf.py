@@ -50,7 +50,8 @@ def is_scanned(page: PdfPage, text: str) -> bool:
     if len(text) > MAX_SCAN_CHARS:
         return False
     (width, height), (left, bottom, right, top) = page.get_size(), page.get_bbox()
-    margin_x, margin_y = _MARGIN_FRACTION * (right - left), _MARGIN_FRACTION * (top - bottom)
+    margin_x = _MARGIN_FRACTION * (right - left)
+    margin_y = _MARGIN_FRACTION * (top - bottom)
     with closing(page.get_textpage()) as text_page:
         inner_text = text_page.get_text_bounded(
             left + margin_x, bottom + margin_y, right - margin_x, top - margin_y
@@ -68,7 +69,8 @@ def is_mostly_pictures(page: PdfPage) -> bool:
 
 def _picture_area(picture: PdfObject) -> float:
     """Measure a picture on its page. Each form around it may scale it."""
-    matrix, form = picture.get_matrix(), picture.container
+    matrix = picture.get_matrix()
+    form = picture.container
     scale = abs(float(matrix.a * matrix.d - matrix.b * matrix.c))
     return scale if form is None else scale * _picture_area(form)
 

@@ -16,7 +16,8 @@ from pkn_protocol.file_formats import suffix_of
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.facts import HiddenContent
 
-UNIT_FRACTIONS, UNIT_INCHES = "shares", "inches"
+UNIT_FRACTIONS = "shares"
+UNIT_INCHES = "inches"
 _OUTPUT_SUFFIXES = {
     **dict.fromkeys((".jpg", ".jpeg", ".jpe", ".jfif"), ".jpg"),
     **dict.fromkeys((".png", ".gif", ".webp", ".bmp", ".dib", ".tif", ".tiff", ".tmp"), ".png"),
@@ -43,7 +44,8 @@ def make_picture_name(
     `edges` are the amounts to crop from the left, top, right and bottom.
     """
     # A negative edge is a margin.
-    crop, suffix = [max(edge, 0) for edge in edges], suffix_of(part)
+    crop = [max(edge, 0) for edge in edges]
+    suffix = suffix_of(part)
     if part and any(crop):
         extraction.hidden.add(HiddenContent.CROPS)
     elif suffix not in _NON_BROWSER_SUFFIXES:

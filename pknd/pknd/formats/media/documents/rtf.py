@@ -107,7 +107,8 @@ def _text_boxes(source: str) -> Iterator[str]:
     """Yield the content of each text box as a group. striprtf skips them."""
     position = 0
     while box := _TEXT_BOX.search(source, position):
-        depth, position = 0, len(source)
+        depth = 0
+        position = len(source)
         for token in _TOKEN.finditer(source, box.start()):
             if not (depth := depth + (token[0] == "{") - (token[0] == "}")):
                 position = token.end()
@@ -146,14 +147,13 @@ def _insert_marks(source: str) -> Iterator[str]:
     headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
     state_stack: list[_FormatState] = []
     edges = [0]  # Of a row: where it begins, and where each cell ends.
-    state, position = _FormatState(), 0
+    state = _FormatState()
+    position = 0
     for token in _TOKEN.finditer(source):
-        word, number, previous_mark, was_footnote = (
-            token[1],
-            int(token[2] or 1),
-            state.mark_name,
-            state.is_footnote,
-        )
+        word = token[1]
+        number = int(token[2] or 1)
+        previous_mark = state.mark_name
+        was_footnote = state.is_footnote
         yield source[position : token.start()]
         position = token.end()
         if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
@@ -214,7 +214,10 @@ def _apply_control_word(
 
 def _build_blocks(text: str, pictures: list[str], extraction: Extraction) -> Element:
     """Build paragraphs and tables from marked text."""
-    root, paragraph, text_style, label = make_element("div"), make_element("p"), "plain", ""
+    root = make_element("div")
+    paragraph = make_element("p")
+    text_style = "plain"
+    label = ""
     cells: list[Element] = []
     pending_paragraphs: list[Element] = []
     footnotes: list[Element] = []
@@ -234,14 +237,16 @@ def _build_blocks(text: str, pictures: list[str], extraction: Extraction) -> Ele
             if name != "inner":
                 (cells[-1] if name == "cell" else root).extend(pending_paragraphs)
                 pending_paragraphs = []
-            paragraph, label = make_element("p"), ""
+            paragraph = make_element("p")
+            label = ""
         elif name == "row":
             table = root[-1] if len(root) and root[-1].tag == "table" else make_element("table", root)
             rows[row := make_element("tr", table)] = numbers
             row.extend(cells)
             cells = []
         elif name == "note":
-            body, paragraph = paragraph, make_element("p")
+            body = paragraph
+            paragraph = make_element("p")
             if text_style not in ("hidden", "deleted"):
                 footnotes.append(paragraph)
                 make_element("sup", body, f"[{len(footnotes)}]")
@@ -276,7 +281,8 @@ def _set_column_spans(table: Element, edges: dict[Element, list[int]]) -> None:
     ends = sorted({end for row in table for end in edges[row][1:]})
     ends = [end for end, after in zip(ends, [*ends[1:], None], strict=False) if not after or after - end > 40]
     for row in table:
-        cells, column = list(row), sum(end <= edges[row][0] + 40 for end in ends[:-1])
+        cells = list(row)
+        column = sum(end <= edges[row][0] + 40 for end in ends[:-1])
         row[:0] = [make_element("td") for _ in range(column)]
         for table_cell, edge in zip(cells, edges[row][1:], strict=False):
             width = sum(end < edge for end in ends) + 1 - column

@@ -55,7 +55,8 @@ class Sheet:
 
     def add_to_extraction(self) -> None:
         """Add the sheet's name and rows to the extracted text, and its table to the layout."""
-        rows, columns = sorted(self._rows), sorted({column for row in self._rows.values() for column in row})
+        rows = sorted(self._rows)
+        columns = sorted({column for row in self._rows.values() for column in row})
         self._extraction.add_block(make_element("h2", text=self._name))
         spans = self._resolve_merges(rows, columns)
         if self._extraction.layout is not None and rows:
@@ -86,7 +87,8 @@ class Sheet:
     ) -> list[Element]:
         column_numbers = columns[:MAX_COLUMNS]
         row_numbers = rows[: min(MAX_ROWS, MAX_CELLS // len(column_numbers))]
-        table, first_row = make_element("table"), self._rows[row_numbers[0]]
+        table = make_element("table")
+        first_row = self._rows[row_numbers[0]]
         has_head = len(row_numbers) > 1 and all(
             first_row.get(column, "")[:1].isalpha() for column in column_numbers[1:] or column_numbers
         )

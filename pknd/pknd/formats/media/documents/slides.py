@@ -82,7 +82,8 @@ class _ParagraphStyler:
         self._levels: dict[int, ListLevel] = {}
 
     def on_paragraph(self, source: Element, paragraph: Element) -> None:
-        body, role = source.getparent(), _placeholder_type(next(source.iterancestors("{*}sp"), None))
+        body = source.getparent()
+        role = _placeholder_type(next(source.iterancestors("{*}sp"), None))
         depth = parse_int(next((properties.get("lvl") for properties in source.iterfind("{*}pPr")), None), 0)
         number = source.find("{*}pPr/{*}buAutoNum")
         if not join_runs(source).strip():

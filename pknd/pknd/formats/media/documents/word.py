@@ -119,7 +119,8 @@ def _expand_fields(root: Element) -> None:
         art.append(box := make_word_element(root, "txbxContent"))
         box.append(paragraph := make_word_element(root, "p"))
         paragraph.append(_make_run(root, art.get("string")))
-    begin, codes = None, list[str]()
+    begin = None
+    codes = list[str]()
     for mark in list(root.iter("{*}fldChar", "{*}instrText", "{*}t")):
         if begin is None and local_name(mark) != "fldChar":
             continue
@@ -127,7 +128,8 @@ def _expand_fields(root: Element) -> None:
         if local_name(mark) == "instrText":
             codes.append(mark.text or "")
         elif kind == "begin":
-            begin, codes = mark, []
+            begin = mark
+            codes = []
         elif kind != "separate":
             if kind == "end" and begin is not None and (text := _field_text("".join(codes).strip(), begin)):
                 mark.addnext(make_word_element(mark, "t", text))
@@ -178,7 +180,8 @@ class _Normaliser:
     def normalise_part(self, part: str) -> Element:
         """Parse a part, remove its hidden and deleted content, and write out numbers, formulas and fields."""
         root = self._package.parse_part(part, self._extraction)
-        original_ids, comments = referenced_ids(root), _comment_ids(root)
+        original_ids = referenced_ids(root)
+        comments = _comment_ids(root)
         self._remove_deleted(root)
         self._remove_hidden_content(root)
         for choice in list(root.iter("{*}AlternateContent")):
@@ -266,7 +269,8 @@ class _Normaliser:
         for run in list(paragraph.iter("{*}r")):
             if next(run.iterancestors("{*}p"), None) is paragraph:
                 self._normalise_run(run, styles)
-        text, paragraph_mark = join_runs(paragraph), paragraph.find("{*}pPr/{*}rPr")
+        text = join_runs(paragraph)
+        paragraph_mark = paragraph.find("{*}pPr/{*}rPr")
         is_deleted = (
             property_value(paragraph_mark, "del") is not None
             or property_value(paragraph_mark, "moveFrom") is not None
@@ -276,7 +280,8 @@ class _Normaliser:
         if self._is_at_top and self._styles.is_title(paragraph):
             self._extraction.offer_title(text)
         self._is_at_top = self._is_at_top and not text.strip()
-        heading, entry = self._styles.heading_level(paragraph), self._numbering.number_paragraph(paragraph)
+        heading = self._styles.heading_level(paragraph)
+        entry = self._numbering.number_paragraph(paragraph)
         if entry is not None and entry[1] and text.strip() and not (heading and entry[1] == BULLET):
             paragraph.insert(0, _make_run(paragraph, list_marker(*entry)))
         if heading is not None and (style := paragraph.find("{*}pPr")) is not None:

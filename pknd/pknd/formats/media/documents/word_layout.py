@@ -35,7 +35,8 @@ def convert_with_mammoth(
     package: Package, trees: dict[str, Element], styles: bytes, extraction: Extraction
 ) -> Element | None:
     """Convert a file's normalised parts to HTML. Return None if Mammoth fails or loses a picture."""
-    copy, pictures = io.BytesIO(), dict[str, str]()
+    copy = io.BytesIO()
+    pictures = dict[str, str]()
     with ZipFile(copy, "w") as archive:
         for part in package.part_names():
             if part in trees:

@@ -38,7 +38,8 @@ _ZERO_SIZE = re.compile(r"0(?:\.0\d*)?")
 
 def read_xlsx(file: BinaryIO, extraction: Extraction) -> None:
     package, main = open_package(file, extraction, "xl/workbook.xml")
-    parts, formatter = related_parts(package, main, "worksheet"), _CellFormatter(package, main, extraction)
+    parts = related_parts(package, main, "worksheet")
+    formatter = _CellFormatter(package, main, extraction)
     sheet_names: dict[str, str | None] = {}
     for node in package.iter_elements(main, "sheet", "workbookPr"):
         if is_hidden := node.get("state", "visible") != "visible":
@@ -83,7 +84,8 @@ def _anchor_corner(anchor: Element, end: str) -> tuple[int, int]:
 def _fill_sheet(
     sheet: Sheet, package: Package, part: str, formatter: _CellFormatter, extraction: Extraction
 ) -> None:
-    row, formatter.shows_zeros = 0, True
+    row = 0
+    formatter.shows_zeros = True
     for node in package.iter_elements(part, "sheetView", "col", "row", "mergeCell"):
         name = local_name(node)
         is_hidden = node.get("hidden") in TRUE_VALUES or _ZERO_SIZE.fullmatch(
@@ -93,7 +95,8 @@ def _fill_sheet(
             formatter.shows_zeros = node.get("showZeros", "1") in TRUE_VALUES
         elif name == "row":
             extraction.check_deadline()
-            row, column = parse_int(node.get("r"), row + 1), 0
+            row = parse_int(node.get("r"), row + 1)
+            column = 0
             if is_hidden:
                 sheet.hidden_rows.add(row)
             elif not any(map(len, node)) or sheet.skip_if_full():
@@ -156,10 +159,8 @@ class _CellFormatter:
 
     def displayed_text(self, cell: Element) -> str:
         code, is_struck = self._styles.get(cell.get("s", "0"), ("", False))
-        kind, value = (
-            cell.get("t", "n"),
-            next((child.text or "" for child in cell if local_name(child) == "v"), ""),
-        )
+        kind = cell.get("t", "n")
+        value = next((child.text or "" for child in cell if local_name(child) == "v"), "")
         if kind == "inlineStr":
             value = "".join(map(_rich_text, cell.iterfind("{*}is")))
         elif kind == "s" and value:

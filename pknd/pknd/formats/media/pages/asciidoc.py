@@ -76,7 +76,8 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
     """Rewrite includes and cross-references in pandoc's HTML to point at their files, and tidy it."""
     for link in root.xpath("//a[@href]"):
-        address, link_text = unquote(link.get("href")), "".join(link.itertext())
+        address = unquote(link.get("href"))
+        link_text = "".join(link.itertext())
         if address.startswith(_INCLUDE_PREFIX):
             name = re.sub(r"[\[\]|]", "", address.removeprefix(_INCLUDE_PREFIX).rpartition("$")[2])
             replace_element(
@@ -90,9 +91,12 @@ def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
             if is_file:
                 # Antora writes a module before the file.
                 target = path.parent / (name.rpartition(":")[2].removesuffix(path.suffix) + path.suffix)
-                title, anchor = labels.titles.get(target, ""), label.anchor if label else anchor
+                title = labels.titles.get(target, "")
+                anchor = label.anchor if label else anchor
             elif label is not None:
-                target, title, anchor = label.path, label.title, label.anchor
+                target = label.path
+                title = label.title
+                anchor = label.anchor
             else:
                 continue
             is_bare = link_text in ("", address.removeprefix("#"))

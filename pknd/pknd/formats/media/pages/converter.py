@@ -35,7 +35,8 @@ from pknd.formats.media.pages.pandoc import Pandoc
 from pknd.formats.media.pages.tidying import convert_footnotes, raw_markdown_of
 from pknd.formats.media.reader import MediaReader
 
-DOCUMENT, HTML = "document", "html"
+DOCUMENT = "document"
+HTML = "html"
 MARKUP_SYNTAXES = ("dokuwiki", "mediawiki", "rst", "asciidoc")
 """The wiki markups that can be converted, under pandoc's names for them."""
 MAX_FILE_BYTES = 128 * 1024 * 1024
@@ -115,7 +116,8 @@ class PageConverter:
             raise _conversion_error(path, "it is too large")
         data = path.read_bytes() if source_content.data is None else source_content.data
         pictures = _PagePictures(file_stem(path))
-        title, losses = source_content.stated_title, ConversionLosses()
+        title = source_content.stated_title
+        losses = ConversionLosses()
         if syntax == DOCUMENT:
             root, source_content = self._read_document(path, data, source_content, pictures, losses)
             title = source_content.heading
@@ -125,7 +127,8 @@ class PageConverter:
                 (source_content.text or "") if has_full_text else decode_html(data, None)
             ).body
             if syntax == HTML:
-                root, title = _parse_html(path, source), title or source_content.heading
+                root = _parse_html(path, source)
+                title = title or source_content.heading
                 clear_hidden(root)
                 pictures.extract_data_urls(root)
                 losses.picture_count = len(root.xpath(_UNSUPPORTED_PICTURES))
@@ -174,7 +177,8 @@ class PageConverter:
         if facts.problem is not None or not facts.html:
             raise _conversion_error(path, facts.problem or "it has no text")
         root = _parse_html(path, facts.html)
-        losses.words, losses.picture_count = facts.lost_words, facts.lost_pictures or 0
+        losses.words = facts.lost_words
+        losses.picture_count = facts.lost_pictures or 0
         losses.covered_pictures = facts.covered
         names = {
             str(number): pictures.add(

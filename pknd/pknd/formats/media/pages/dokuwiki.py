@@ -178,10 +178,8 @@ def preprocess(source: str, unconverted: list[str]) -> str:
             unconverted.append(name.partition(">")[0])
             return f"%%{match[0]}%%"
         name, _, options = name.partition("?")
-        address, link_text = (
-            f"{_INTERNAL_URL_PREFIX}media/{quote(name, safe='')}",
-            match["words"] or name.rpartition(":")[2],
-        )
+        address = f"{_INTERNAL_URL_PREFIX}media/{quote(name, safe='')}"
+        link_text = match["words"] or name.rpartition(":")[2]
         if suffix_of(name) in PICTURE_TYPES and "linkonly" not in options:
             return f"{{{{{address}{options and '?'}{options}|{link_text}}}}}"
         return f"[[{address}|{link_text}]]"

@@ -18,7 +18,8 @@ _ADOC_TITLE = r"=+ +(?P<title>.*)"
 _ADOC_LABEL = re.compile(
     rf"""(?m)\[(?:\[|#|id=["']?)(?P<name>[\w:{{}}-]+)[^\]\n]*\]+(?=\s*^{_ADOC_TITLE}|)"""
 )
-_RST_FIRST_TITLE, _ADOC_FIRST_TITLE = re.compile(f"(?m)^{_RST_TITLE}"), re.compile(f"(?m)^{_ADOC_TITLE}")
+_RST_FIRST_TITLE = re.compile(f"(?m)^{_RST_TITLE}")
+_ADOC_FIRST_TITLE = re.compile(f"(?m)^{_ADOC_TITLE}")
 
 
 @value_class

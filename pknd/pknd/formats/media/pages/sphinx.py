@@ -52,7 +52,8 @@ def resolve_links(root: Element, path: Path, project: Path, labels: LabelIndex) 
         )
 
     for node in root.xpath("//code[@role]"):
-        role, text = node.get("role").rpartition(":")[2], " ".join("".join(node.itertext()).split())
+        role = node.get("role").rpartition(":")[2]
+        text = " ".join("".join(node.itertext()).split())
         titled = _TITLED_TARGET.fullmatch(text)
         link_text, name = (titled[1], titled[2]) if titled else ("", text)
         if role == "doc" and "://" in name:

@@ -56,9 +56,12 @@ def convert_footnotes(root: Element) -> Element:
         for back_link in note.xpath(".//a[starts-with(@href, '#') and contains(@href, 'ref')]"):
             replace_element(back_link, "span")
         for paragraph in note.iter("p"):
-            paragraph.tag, paragraph.tail = "span", " "
+            paragraph.tag = "span"
+            paragraph.tail = " "
         mark = note.makeelement(RAW_MARKDOWN_TAG, text=f"[^{number}]: ")
-        mark.tail, note.text, note.tag = note.text, None, "p"
+        mark.tail = note.text
+        note.text = None
+        note.tag = "p"
         note.insert(0, mark)
         note.getparent().tag = "div"
         for rule in note.getparent().xpath("preceding-sibling::*[1][self::hr]"):
@@ -91,6 +94,7 @@ def tidy_pandoc_html(root: Element) -> Element:
     for element in root.xpath("//*[self::div or self::span][@id]"):
         # Other pages may link to it.
         mark = element.makeelement("a", {"id": element.attrib.pop("id"), "data-anchor": ""})
-        mark.tail, element.text = element.text, None
+        mark.tail = element.text
+        element.text = None
         element.insert(0, mark)
     return root

@@ -54,7 +54,8 @@ def _check_folder(text: str, home: Path) -> Path:
         raise DomainError(
             ErrorCode.BAD_VALUE, message, "give the whole path of a folder that the team shares"
         )
-    path, home = system.real_folder(path), system.real_folder(home)
+    path = system.real_folder(path)
+    home = system.real_folder(home)
     path = path.parent if path.name == ROOT_FOLDER else path
     if path.is_relative_to(home) or home.is_relative_to(path):
         raise DomainError(
@@ -98,5 +99,6 @@ def open_place(address: str, login: Login | None, env: Environment, config: Call
     from pknd.network.mailbox.places.server import ServerClient
     from pknd.network.mailbox.places.webdav import WebDavPlace
 
-    url, server = URL(address), ServerClient(address, config, env.random)
+    url = URL(address)
+    server = ServerClient(address, config, env.random)
     return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDavPlace(url, login, server)

@@ -51,7 +51,8 @@ class S3:
     def __init__(self, url: URL, login: Login | None, server: ServerClient, now: Callable[[], int]) -> None:
         self._endpoint = None if url.scheme == "s3" else URL(str(url).removeprefix("s3+")).origin()
         self._is_virtual_hosted = bool(self._endpoint) and "style" in url.query
-        parts, host = [part for part in url.parts[1:] if part], url.host or ""
+        parts = [part for part in url.parts[1:] if part]
+        host = url.host or ""
         if self._is_virtual_hosted:
             bucket, _, host = host.partition(".")
             parts.insert(0, bucket)
@@ -194,7 +195,8 @@ def sign_request(method: str, url: URL, digest: str, login: Login, region: str, 
     """Make the headers of Signature Version 4. `digest` is the body's SHA-256, and the query is sorted."""
     time = datetime.fromtimestamp(now // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
     headers = {"host": url.host_port_subcomponent or "", "x-amz-content-sha256": digest, "x-amz-date": time}
-    names, lines = ";".join(headers), "".join(f"{name}:{value}\n" for name, value in headers.items())
+    names = ";".join(headers)
+    lines = "".join(f"{name}:{value}\n" for name, value in headers.items())
     canonical_request = "\n".join((method, url.raw_path, url.raw_query_string, lines, names, digest))
     scope = f"{time[:8]}/{region}/s3/aws4_request"
     string_to_sign = "\n".join(

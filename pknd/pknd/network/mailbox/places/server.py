@@ -70,7 +70,8 @@ class ServerClient:
         self._paused_until = 0.0
 
     async def close(self) -> None:
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             await session.close()
 

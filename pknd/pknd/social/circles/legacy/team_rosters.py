@@ -33,7 +33,9 @@ def epochs_missing_from_log(db: sqlite3.Connection, team: Team) -> list[OldEpoch
 
 def acts_missing_from_log(db: sqlite3.Connection, team: Team) -> list[Act]:
     """List the member changes that are in a team's old-format member lists but missing from its log."""
-    circle, epochs, log = _circle_before_conversion(db, team), epochs_missing_from_log(db, team), team.log
+    circle = _circle_before_conversion(db, team)
+    epochs = epochs_missing_from_log(db, team)
+    log = team.log
     if circle is None:
         return []
     # A removal shows as an epoch that the log lacks, or as a `Former` act after a second first change.

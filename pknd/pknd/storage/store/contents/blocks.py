@@ -39,7 +39,9 @@ from pknd.storage.store.rows import insert_rows, select_from_values
 
 MAX_IN_ROW_BYTES = 64 * 1024
 """Up to this size SQLite reads a blob faster than the system opens a file."""
-_IN_ROW, _IN_FILE, _IN_OWN_FILE = 0, 1, 2
+_IN_ROW = 0
+_IN_FILE = 1
+_IN_OWN_FILE = 2
 
 
 @value_class

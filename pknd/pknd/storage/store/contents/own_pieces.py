@@ -40,10 +40,12 @@ def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: in
     if not pieces:
         return system.read_at(descriptor, count, begin)
     parts = []
-    offset, end = 0, begin + count
+    offset = 0
+    end = begin + count
     for piece in pieces:
         length = _piece_length(piece)
-        first, last = max(begin - offset, 0), min(end - offset, length)
+        first = max(begin - offset, 0)
+        last = min(end - offset, length)
         if first < last:
             if isinstance(piece, tuple):
                 parts.append(system.read_at(descriptor, last - first, piece[0] + first))

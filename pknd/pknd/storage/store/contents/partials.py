@@ -35,7 +35,8 @@ class PartialBlocks:
         """Reserve a block's partial file. `PartialFile.begin` then opens and reads it."""
         name = cid_text(cid)
         with self._lock:
-            number, path = 0, self._folder / name
+            number = 0
+            path = self._folder / name
             # Two items may have a block in common, and be fetched at the same time.
             while path in self._open_paths:
                 number, path = number + 1, self._folder / f"{name}.{number}"
@@ -138,7 +139,8 @@ class PartialFile:
                 # Another transfer may be using this name by now.
                 return
             self._is_closed = True
-            descriptor, self._descriptor = self._descriptor, _NO_DESCRIPTOR
+            descriptor = self._descriptor
+            self._descriptor = _NO_DESCRIPTOR
         if descriptor != _NO_DESCRIPTOR:
             os.close(descriptor)
             if not keep or self.length < _MIN_KEPT_BYTES:

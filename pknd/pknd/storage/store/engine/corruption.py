@@ -64,7 +64,8 @@ class CorruptionState:
 
     def _was_checkpointed(self, connection: sqlite3.Connection) -> bool:
         """Tell whether another program has emptied the write-ahead log by a harmless checkpoint."""
-        before, current = self._file_stats[self._wal_path], _stat(self._wal_path)
+        before = self._file_stats[self._wal_path]
+        current = _stat(self._wal_path)
         if before is None or current is None or not os.path.samestat(before, current):
             return False
         if current.st_size or not before.st_size:

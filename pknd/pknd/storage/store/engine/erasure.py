@@ -125,7 +125,8 @@ class Eraser:
 
     def retry(self) -> None:
         """Allow postponed work again."""
-        self._is_postponed, self._tries = False, 0
+        self._is_postponed = False
+        self._tries = 0
 
     def step(self) -> float | None:
         """Do one step. Return the seconds until the next, or None if finished or postponed.
@@ -141,7 +142,8 @@ class Eraser:
         except (sqlite3.Error, OSError, DomainError) as error:
             typed_error = self._corruption.translate_error(error)
             log.event("store.erasure_failed", LogLevel.WARNING, error=str(typed_error))
-        self._is_postponed, self._next_offset = True, None
+        self._is_postponed = True
+        self._next_offset = None
         return None
 
     def remove_stray_files(self) -> None:
@@ -161,7 +163,8 @@ class Eraser:
             and (now := self._monotonic()) >= self._cooldown_until
         ):
             self._update_tasks(done=[DEFERRED_TRACES], added=[PAGE_TRACES, STRAY_FILES])
-            self._pass_started_at, self._cooldown_until = now, now + _MAX_COOLDOWN_SECONDS
+            self._pass_started_at = now
+            self._cooldown_until = now + _MAX_COOLDOWN_SECONDS
             return 0
         if {DEFERRED_TRACES, PAGE_TRACES} <= pending:
             self._update_tasks(done=[DEFERRED_TRACES], added=[STRAY_FILES])
@@ -204,7 +207,8 @@ class Eraser:
         # A page in the log would bring its unused bytes back.
         if not self._checkpoint("PASSIVE"):
             return self._wait_for_reader()
-        count, previous_count = self._read_pragma("page_count"), self._page_count
+        count = self._read_pragma("page_count")
+        previous_count = self._page_count
         self._page_count = count
         if count < previous_count:
             # Pages moved into the part that this pass has finished.
@@ -218,7 +222,8 @@ class Eraser:
         self._page_file.sync()
         if not self._checkpoint("TRUNCATE"):
             return self._wait_for_reader()
-        self._next_offset, self._tries = None, 0
+        self._next_offset = None
+        self._tries = 0
         # A backup in progress may predate the erasure.
         self._backup = None
         self._update_tasks(done=[PASS_IN_PROGRESS], added=[BACKUP_TRACES])
@@ -229,7 +234,8 @@ class Eraser:
             self._backup = self._maintenance.back_up(replace_all=True)
         if not self._backup.done():
             return _PAUSE_SECONDS
-        backup, self._backup = self._backup, None
+        backup = self._backup
+        self._backup = None
         try:
             backup.result()
         except Exception as error:

@@ -114,7 +114,8 @@ class Maintenance:
             )
 
     def _scan_for_damage(self, initial_check: Future[None]) -> None:
-        offset, start = 0, time.perf_counter()
+        offset = 0
+        start = time.perf_counter()
         try:
             while offset < self._page_file.size and self._corruption.damage is None:
                 piece_start = time.perf_counter()

@@ -69,17 +69,18 @@ class PageFile:
         layout = PageLayout.from_header(system.read_at(self._descriptor, 100, 0))
         size = layout.page_size
         piece = system.read_at(self._descriptor, PIECE_BYTES, begin)
-        entries, loaded_map = b"", 0
+        entries = b""
+        loaded_map = 0
         for offset in range(0, len(piece) - size + 1, size):
-            number, page = (begin + offset) // size + 1, piece[offset : offset + size]
-            kind, covering_map = None, layout.pointer_map_page(number)
+            number = (begin + offset) // size + 1
+            page = piece[offset : offset + size]
+            kind = None
+            covering_map = layout.pointer_map_page(number)
             unused_ranges: list[tuple[int, int]] = []
             if covering_map is not None and covering_map != number and number != layout.lock_page:
                 if covering_map != loaded_map:
-                    loaded_map, entries = (
-                        covering_map,
-                        system.read_at(self._descriptor, size, (covering_map - 1) * size),
-                    )
+                    loaded_map = covering_map
+                    entries = system.read_at(self._descriptor, size, (covering_map - 1) * size)
                 kind = pointer_map_type(layout, entries, loaded_map, number)
             if covering_map != number and number != layout.lock_page and is_btree_page(kind, page):
                 unused_ranges = find_unused_ranges(page, number, layout.usable_bytes)

@@ -15,7 +15,8 @@ _HEADER_BYTES = 100
 _LOCK_BYTE = 0x4000_0000
 """The page with this byte is for locks, and holds nothing."""
 _MAP_ENTRY_BYTES = 5
-_INTERIOR_PAGE_TYPES, _LEAF_PAGE_TYPES = frozenset({2, 5}), frozenset({10, 13})
+_INTERIOR_PAGE_TYPES = frozenset({2, 5})
+_LEAF_PAGE_TYPES = frozenset({10, 13})
 _BTREE_MAP_TYPES = frozenset({1, 5})
 """Pointer map types of a B-tree's root and its other pages."""
 _VALID_MAP_TYPES = range(1, 6)

@@ -28,7 +28,8 @@ def save_damaged_database(database: Path, *, now: int) -> Path:
     parent = database.parent / DAMAGED_FOLDER_NAME
     parent.mkdir(mode=0o700, exist_ok=True)
     name = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
-    folder, number = parent / name, 1
+    folder = parent / name
+    number = 1
     while True:
         try:
             folder.mkdir(mode=0o700)

@@ -140,7 +140,8 @@ def _next_readable_rowid(db: sqlite3.Connection, query: str, bad_rowid: int) -> 
         step *= 2
         if step > _MAX_SKIPPED_ROWS:
             return None
-    low, high = bad_rowid + step // 2, bad_rowid + step
+    low = bad_rowid + step // 2
+    high = bad_rowid + step
     while high - low > 1:
         middle = (low + high) // 2
         low, high = (low, middle) if is_readable(middle) else (middle, high)
@@ -155,7 +156,8 @@ def _copy_table(
         result.damaged_tables.add(table)
     elif table in SETUP_TABLES:
         target.execute(f"DELETE FROM {table}")  # noqa: S608
-    names, placeholders = ", ".join(columns), ", ".join("?" * len(columns))
+    names = ", ".join(columns)
+    placeholders = ", ".join("?" * len(columns))
     for row in rows:
         # This counter is valid only for its own database's index.
         if table == "setting" and row[columns.index("key")] == INDEX_CHANGES.key:
@@ -290,7 +292,9 @@ class _BlockCopier:
     """Copier of records' blocks from the damaged database to the new one."""
 
     def __init__(self, source: sqlite3.Connection, target: sqlite3.Connection, files: BlockFiles) -> None:
-        self._source, self._target, self._files = source, target, files
+        self._source = source
+        self._target = target
+        self._files = files
         # Avoid the index, which may be damaged even if the blocks are intact.
         self._rowids_by_cid = {cid: number for number, cid in readable_rows(source, "block", "cid", set())}
 

@@ -19,7 +19,8 @@ from pknd.storage.store.engine.pages import PageDamaged, PageLayout
 
 _HEADER = struct.Struct(">8I")
 _FRAME_HEADER_BYTES = 24
-_MAGIC, _BIG_ENDIAN = 0x377F0682, 1
+_MAGIC = 0x377F0682
+_BIG_ENDIAN = 1
 _FRAMES_PER_BATCH = 1024
 _PAGE_SIZES = frozenset(1 << power for power in range(9, 17))
 
@@ -85,7 +86,8 @@ def apply_log(log: Path, database: Path) -> None:
 def _scan_for_damage(log: Path, page_size: int) -> LogDamage | None:
     """Return the first bad frame if an intact frame follows the end of its transaction, else None."""
     salts = _salts_in_header(log)
-    frame_number, is_past_commit = 0, False
+    frame_number = 0
+    is_past_commit = False
     # A damaged header hides all frames.
     first_bad_frame = 1 if salts is None else 0
     for frames in _read_frames(log, page_size):
@@ -148,10 +150,8 @@ def _read_frames(log: Path, page_size: int) -> Iterator[_FrameBatch]:
         header = file.read(_HEADER.size)
         if len(header) < _HEADER.size:
             return
-        previous_checksum, word_dtype = (
-            np.array([_HEADER.unpack(header)[6:]], np.uint32),
-            _checksum_dtype(header),
-        )
+        previous_checksum = np.array([_HEADER.unpack(header)[6:]], np.uint32)
+        word_dtype = _checksum_dtype(header)
         while len(chunk := file.read(_FRAMES_PER_BATCH * frame_bytes)) >= frame_bytes:
             count = len(chunk) // frame_bytes
             raw = np.frombuffer(chunk, np.uint8, count * frame_bytes).reshape(count, frame_bytes)
@@ -169,7 +169,8 @@ def _read_frames(log: Path, page_size: int) -> Iterator[_FrameBatch]:
 def _checksums(seeds: _Uint32Array, words: npt.NDArray[np.uint32]) -> _Uint32Array:
     """Compute each frame's checksum from its seed."""
     columns = np.ascontiguousarray(words.T).astype(np.uint32)
-    first, second = seeds[:, 0].copy(), seeds[:, 1].copy()
+    first = seeds[:, 0].copy()
+    second = seeds[:, 1].copy()
     for index in range(0, len(columns), 2):
         first += columns[index] + second
         second += columns[index + 1] + first

@@ -120,7 +120,8 @@ class GroupWriter:
         while not is_closing or next_job is not None:
             jobs: list[WriteJob] = []
             if next_job is not None:
-                jobs, next_job = [next_job], None
+                jobs = [next_job]
+                next_job = None
             else:
                 try:
                     first_job = self._jobs.get(timeout=self._idle_timeout)

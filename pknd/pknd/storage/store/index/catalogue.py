@@ -90,16 +90,15 @@ def _read_snapshot(
 ) -> _CatalogueSnapshot:
     """Build the snapshot at change `seq`. With an `earlier` snapshot, read only the changed documents."""
     [size] = db.execute("SELECT coalesce(max(doc), 0) + 2 FROM document").fetchone()
-    groups, group_numbers, lengths = (
-        dict[DocumentGroup, int](),
-        np.zeros(size, np.uint32),
-        np.zeros(size, np.uint32),
-    )
+    groups = dict[DocumentGroup, int]()
+    group_numbers = np.zeros(size, np.uint32)
+    lengths = np.zeros(size, np.uint32)
     docs, postings = earlier.stand_ins if earlier else SubstitutePostings()
     if earlier is None:
         rows = db.execute(_SELECT_DOCUMENTS)
     else:
-        groups, overlap = dict(earlier.groups), min(size, len(earlier.group_numbers))
+        groups = dict(earlier.groups)
+        overlap = min(size, len(earlier.group_numbers))
         group_numbers[:overlap], lengths[:overlap] = (
             earlier.group_numbers[:overlap],
             earlier.lengths[:overlap],
@@ -107,7 +106,8 @@ def _read_snapshot(
         changed = [doc for (doc,) in db.execute(_SELECT_CHANGED, (earlier.seq,))]
         group_numbers[[doc for doc in changed if doc < size]] = 0
         if stale_docs := docs.intersection(changed):
-            docs, postings = docs - stale_docs, postings.where(~np.isin(postings.docs, [*stale_docs]))
+            docs = docs - stale_docs
+            postings = postings.where(~np.isin(postings.docs, [*stale_docs]))
         rows = db.execute(f"{_SELECT_DOCUMENTS} WHERE doc IN ({_SELECT_CHANGED})", (earlier.seq,))
     new_stand_ins = []
     for doc, length, bookmark_block, *group_fields in rows:
@@ -123,8 +123,6 @@ def _read_snapshot(
                 IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names)
             )
     if new_stand_ins:
-        docs, postings = (
-            docs.union(terms.doc for terms in new_stand_ins),
-            merge_postings([postings, postings_of(new_stand_ins)]),
-        )
+        docs = docs.union(terms.doc for terms in new_stand_ins)
+        postings = merge_postings([postings, postings_of(new_stand_ins)])
     return _CatalogueSnapshot(seq, groups, group_numbers, lengths, SubstitutePostings(docs, postings))

@@ -66,7 +66,8 @@ class PostingList:
     def comment_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
         """Yield the comment postings under this key."""
         for entries, codes in self.all_postings():
-            begin, end = first_comment_index(entries), first_name_index(entries)
+            begin = first_comment_index(entries)
+            end = first_name_index(entries)
             yield entries[begin:end], codes[begin:end]
 
     def name_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:

@@ -62,7 +62,8 @@ class RestrictedIndex(IndexReader):
     def __init__(self, db: sqlite3.Connection, subset: DocumentSubset) -> None:
         super().__init__(db)
         self.removed_docs = set()
-        self._subset, self._document_count = subset, int(np.count_nonzero(subset.mask))
+        self._subset = subset
+        self._document_count = int(np.count_nonzero(subset.mask))
         self._stored_postings_mask = subset.mask.copy()
         self._stored_postings_mask[[*subset.substitutes.docs]] = False
 

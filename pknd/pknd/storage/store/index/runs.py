@@ -116,10 +116,8 @@ def count_postings(db: sqlite3.Connection, run: int, stems: Uint32Array) -> NDAr
             start += 1
             continue
         end = int(np.searchsorted(stems, np.uint32(row[0]), "right"))
-        chunk_stems, counts = (
-            uint32s_from_blob(row[1]),
-            np.diff(uint32s_from_blob(row[2]), prepend=np.uint32(0)),
-        )
+        chunk_stems = uint32s_from_blob(row[1])
+        counts = np.diff(uint32s_from_blob(row[2]), prepend=np.uint32(0))
         positions = np.minimum(np.searchsorted(chunk_stems, stems[start:end]), len(chunk_stems) - 1)
         stem_counts[start:end] = np.where(chunk_stems[positions] == stems[start:end], counts[positions], 0)
         start = end
@@ -132,7 +130,8 @@ def is_merge_due(db: sqlite3.Connection) -> bool:
 
 def advance_merge(db: sqlite3.Connection, removed_docs: Collection[int]) -> None:
     """Continue a merge, or start one at a full level, omitting removed documents."""
-    active_merge, full_level = _active_merge(db), _lowest_full_level(db)
+    active_merge = _active_merge(db)
+    full_level = _lowest_full_level(db)
     if active_merge is None and full_level is None:
         return
     # Small merges do not wait for a large one.
@@ -158,7 +157,8 @@ def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
 
 def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array) -> None:
     """Delete the (stem, document) pairs given as parallel arrays, reading only the chunks of these stems."""
-    dropped_keys, sorted_stems = pack_pairs(stems, docs), np.sort(stems)
+    dropped_keys = pack_pairs(stems, docs)
+    sorted_stems = np.sort(stems)
     for chunk in _select_chunks(db, "1", ()):
         position = int(np.searchsorted(sorted_stems, chunk.first_stem))
         if position < len(sorted_stems) and sorted_stems[position] <= chunk.last_stem:
@@ -271,7 +271,8 @@ def _stem_starts(stems: Uint32Array) -> NDArray[np.intp]:
 
 
 def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: int, end: int) -> None:
-    stems, entries = postings.stems[start:end], postings.entries[start:end]
+    stems = postings.stems[start:end]
+    entries = postings.entries[start:end]
     stem_starts = _stem_starts(stems)
     distinct_stems = stems[stem_starts]
     ends = np.append(stem_starts[1:], len(stems)).astype(np.uint32)

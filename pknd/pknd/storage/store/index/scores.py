@@ -124,7 +124,8 @@ class RankedMatches:
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
         """Yield (document, text score), best first, ties by number."""
-        yielded_count, limit = 0, _FIRST_BATCH_SIZE
+        yielded_count = 0
+        limit = _FIRST_BATCH_SIZE
         if self._query.quoted:
             # Phrase words are required, so score bounds cannot prune.
             self._accumulate_remaining()
@@ -172,10 +173,8 @@ class RankedMatches:
     def _collect_candidates(self, limit: int) -> _Candidates:
         """Accumulate terms until the remaining ones cannot bring a new document to the top."""
         while self._terms_added < len(self._plan):
-            remaining_postings, scored_count = (
-                self._remaining_postings[self._terms_added],
-                sum(map(len, self._scored_docs)),
-            )
+            remaining_postings = self._remaining_postings[self._terms_added]
+            scored_count = sum(map(len, self._scored_docs))
             if limit <= scored_count and _FIXED_COST + _CHECK_COST * scored_count < remaining_postings:
                 candidates = self._current_candidates().prune_to_top(
                     limit, self._remaining_gain[self._terms_added]
@@ -241,11 +240,14 @@ class RankedMatches:
         weights = np.repeat([term.weight for term in plan], [len(matches.docs) for matches in name_matches])
         class_codes = np.concatenate([matches.class_codes for matches in name_matches])
         order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
-        docs, class_codes, weights = docs[order], class_codes[order], weights[order]
+        docs = docs[order]
+        class_codes = class_codes[order]
+        weights = weights[order]
         is_last = np.append(docs[1:] != docs[:-1], True)
         matched_weights = np.add.reduceat(weights, np.append(0, np.flatnonzero(is_last)[:-1] + 1))
         total_weight = sum(term.weight for term in plan)
-        docs, class_codes = docs[is_last], class_codes[is_last]
+        docs = docs[is_last]
+        class_codes = class_codes[is_last]
         role_weights = np.array(WEIGHTS)[class_codes >> _CODE_BITS]
         self._scores[docs] = (
             role_weights * total_weight * (matched_weights / total_weight) ** (2 * len(plan) - 1)
@@ -318,7 +320,8 @@ def _merge_matches(
         return _TermMatches(docs, class_codes)
     # Score a word once, by its best stem. Sorting puts a document's highest class last.
     order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
-    docs, class_codes = docs[order], class_codes[order]
+    docs = docs[order]
+    class_codes = class_codes[order]
     is_last = np.append(docs[1:] != docs[:-1], True)
     return _TermMatches(docs[is_last], class_codes[is_last])
 
@@ -351,9 +354,11 @@ def _kth_largest(scores: Scores, k: int) -> float:
 
 def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
     """Return the best `limit` candidates in order, plus any that tie with the last."""
-    docs, scores = candidates.docs, candidates.scores
+    docs = candidates.docs
+    scores = candidates.scores
     [indices] = (scores >= _kth_largest(scores, limit)).nonzero()
-    docs, scores = docs[indices], scores[indices]
+    docs = docs[indices]
+    scores = scores[indices]
     order = np.lexsort((docs, -scores))
     return list(zip(docs[order].tolist(), scores[order].tolist(), strict=True))
 

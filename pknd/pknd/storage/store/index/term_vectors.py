@@ -98,7 +98,8 @@ def newest_with_hashes(
         "SELECT doc, words FROM document CROSS JOIN passage_index USING (doc)"
         " WHERE +lang IN (SELECT value FROM json_each(?)) ORDER BY doc DESC"
     )
-    docs, bytes_left = list[int](), _MAX_SCANNED_BYTES
+    docs = list[int]()
+    bytes_left = _MAX_SCANNED_BYTES
     with closing(db.execute(statement, (json.dumps(langs),))) as rows:
         while bytes_left > 0 and len(docs) < _MAX_SCAN_RESULTS and (row := rows.fetchone()):
             if not is_eligible(row[0]):

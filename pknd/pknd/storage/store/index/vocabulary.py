@@ -51,7 +51,8 @@ def is_count_due(db: sqlite3.Connection) -> bool:
 def count_oldest_lists(db: sqlite3.Connection) -> None:
     """Add the oldest uncounted word lists to the sorted table of word counts."""
     counts: Counter[str] = Counter()
-    last_doc, chars = -1, 0
+    last_doc = -1
+    chars = 0
     with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS} ORDER BY doc")) as lists:  # noqa: S608
         while chars < _CHARS_PER_STEP and (row := lists.fetchone()):
             last_doc, words = row

@@ -92,10 +92,8 @@ def decode_watch(encoded: bytes) -> WatchedRow:
         target = WatchTarget(None, fields.text("tree", limits.RECORD_BYTES), path)
         if name_in(target.tree) is None:
             parse_did_key(target.tree)
-    created_at, former_key = (
-        fields.integer("made", 0, _MAX_TIME_MS),
-        fields.optional_text("was", 2 * _KEY_BYTES),
-    )
+    created_at = fields.integer("made", 0, _MAX_TIME_MS)
+    former_key = fields.optional_text("was", 2 * _KEY_BYTES)
     return WatchedRow(target, created_at, former_key, fields.rest.get("local") is True)
 
 

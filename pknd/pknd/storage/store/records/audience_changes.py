@@ -87,7 +87,8 @@ def successor_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
 
 def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
     """Follow an item's moves. Return the current successors, and the headless items visited from `old` on."""
-    successors, visited = list[Cid](), [old]
+    successors = list[Cid]()
+    visited = [old]
     for earlier in islice(visited, _MAX_CHAIN_LENGTH):
         claims = db.execute(
             f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608

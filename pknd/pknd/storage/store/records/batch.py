@@ -81,7 +81,8 @@ def _needs_item_state(arrival: IncomingRecord) -> bool:
 
 
 def _is_new_item(arrival: IncomingRecord) -> bool:
-    record, cited = arrival.record, arrival.cited_record
+    record = arrival.record
+    cited = arrival.cited_record
     return (
         isinstance(cited.body, Item)
         and cited.item is None
@@ -165,7 +166,8 @@ class _NewItemBatch:
 
     def _build_rows(self, arrival: IncomingRecord, rowid: int) -> Iterable[NewRow]:
         # The inner row first: the outer one refers to it.
-        scope, is_unsealed = scope_of(arrival.record), arrival.inner is None
+        scope = scope_of(arrival.record)
+        is_unsealed = arrival.inner is None
         yield NewRow(
             rowid,
             arrival.cited_record,

@@ -83,7 +83,8 @@ class CapCheck:
 
     def _is_exception(self, record: Record, kind: str, *, in_reserve: bool) -> bool:
         """Tell whether a record may exceed its cap because it retracts or withdraws something stored."""
-        body, author = record.body, record.author
+        body = record.body
+        author = record.author
         if not record.understood:
             return False
         if isinstance(body, DeviceRetraction):

@@ -125,7 +125,8 @@ class CommentList:
             f"EXISTS (SELECT 1 {_FROM_REPLIES} AND subject IN ({version_ids}) AND "
             f"{BY_KNOWN} AND mark = '{{}}')"
         )
-        resolved, reopened = has_marked_reply.format("resolved"), has_marked_reply.format("reopened")
+        resolved = has_marked_reply.format("resolved")
+        reopened = has_marked_reply.format("reopened")
         is_open = f"SELECT NOT {resolved} OR {reopened} FROM record AS first WHERE first.rowid = record.rowid"  # noqa: S608
         condition = f"has_quote AND {BY_KNOWN} AND ({is_open})"
         return list(self._select("record_quote", f"{condition} ORDER BY time DESC LIMIT :most", most=limit))

@@ -55,7 +55,8 @@ def is_level_proven(db: sqlite3.Connection, state: ItemState) -> bool:
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     """Delete the records that a stored `drop` lists, as far as its author has the right to."""
-    item, parsed = drop.item_id, read_drop(drop)
+    item = drop.item_id
+    parsed = read_drop(drop)
     targets = [
         stored
         for cid in drop.replaces

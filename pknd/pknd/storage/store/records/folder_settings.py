@@ -30,7 +30,8 @@ class FolderSetting(NamedTuple):
 
 def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None:
     """Store the folder title and rank of a `place` record that has no item."""
-    placement, tree = read_placement(record), record.audience or ""
+    placement = read_placement(record)
+    tree = record.audience or ""
     if placement.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
         db.execute(
             "INSERT OR IGNORE INTO folder_setting VALUES (?, ?, ?, ?, ?, ?)",

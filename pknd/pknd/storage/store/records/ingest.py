@@ -161,7 +161,9 @@ def _is_item_known(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def _apply_effects(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> IngestOutcome:
-    record, body, rowid = row.record, row.record.body, row.rowid
+    record = row.record
+    body = row.record.body
+    rowid = row.rowid
     if not record.understood and not isinstance(body, Item):
         # An unknown critical field may limit a record's effect, so it gets none. Such an item stays hidden,
         # but its payload is fetched after an upgrade.

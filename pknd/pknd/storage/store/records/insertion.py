@@ -64,7 +64,8 @@ def next_rowid(db: sqlite3.Connection) -> int:
 
 def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
     """Insert records of any kind, and update the indexes and sums that all kinds share."""
-    values, records_by_period = [], defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
+    values = []
+    records_by_period = defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
     for row in rows:
         record, period = row.record, record_period(row.record)
         item = record.item_id if record.is_item else record.item

@@ -59,7 +59,8 @@ class SavedRecord:
 
 def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_owner: bool) -> None:
     """Copy an item if a retraction is about to delete words that the user did not mean to delete."""
-    me, item = OWNER.get(db), retraction.item_id
+    me = OWNER.get(db)
+    item = retraction.item_id
     if me != retraction.author and not is_by_owner:
         return
     own_records = _read_records(db, item, _TEXT_KIND_LIST, me)
@@ -83,7 +84,8 @@ def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]
 
     Only the deleting device spares signed texts, and it may lack the signatures or run an old release.
     """
-    me, item = OWNER.get(db), cause.item_id
+    me = OWNER.get(db)
+    item = cause.item_id
     if name_in(cause.audience or "") is None or cause.author == me or has_admin_right(db, cause):
         return
     sign_offs = [
@@ -154,9 +156,11 @@ def has_kept_tables(db: sqlite3.Connection) -> bool:
 def _save_copies(
     db: sqlite3.Connection, cause: Record, lost: Sequence[StoredRecord], *, with_versions: bool
 ) -> None:
-    item, me = cause.item_id, OWNER.get(db)
+    item = cause.item_id
+    me = OWNER.get(db)
     refresh_stale_items(db)
-    readable, deleted = state_of(db, item).readable_versions, {stored.rowid for stored in lost}
+    readable = state_of(db, item).readable_versions
+    deleted = {stored.rowid for stored in lost}
     copied = {cid for (cid,) in db.execute("SELECT id FROM kept_record WHERE item = ?", (item,))}
     versions_and_drops = _read_records(db, item, f"{ITEM_KIND_LIST}, '{DROP}'") if with_versions else []
     for stored in (*lost, *_read_records(db, item, f"'{HIDDEN}'", me), *versions_and_drops):

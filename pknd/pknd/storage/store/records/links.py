@@ -50,7 +50,8 @@ def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
     if not isinstance(item := record.body, Item):
         return ()
     extra_targets = _extra_targets(item)
-    direct_links, resolved = current_item_ids(db, item.links), resolve_targets(db, record, extra_targets)
+    direct_links = current_item_ids(db, item.links)
+    resolved = resolve_targets(db, record, extra_targets)
     return tuple(dict.fromkeys((*direct_links.values(), *filter(None, map(resolved.get, extra_targets)))))
 
 

@@ -24,7 +24,8 @@ from pknd.storage.store.rows import insert_rows, select_from_values
 
 FRONT_PAGE_PREFIX = "\x01"
 """Prefix of the `position` of a text that may be a front page. Its `position_of` key comes after it."""
-RANKED_PREFIX, UNRANKED_PREFIX = "\x02", "\x03"
+RANKED_PREFIX = "\x02"
+UNRANKED_PREFIX = "\x03"
 FRONT_PAGE_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
 """Every release takes a file of this name for the front page."""
@@ -44,7 +45,9 @@ _INSERT = (
     " picture, attached, trashed, ended, batch, batch_record, state)"
 )
 _COLUMN_COUNT = 17
-_IMPORT_ACTION, _TRASH_ACTION, _RESTORE_ACTION = b"i", b"t", b"r"
+_IMPORT_ACTION = b"i"
+_TRASH_ACTION = b"t"
+_RESTORE_ACTION = b"r"
 IS_IMPORTED = f"substr(batch, {BATCH_BYTES + 1}, 1) IS x'{_IMPORT_ACTION.hex()}'"
 """SQL condition on `item_state` for an item that is unchanged since its import."""
 
@@ -143,14 +146,13 @@ def _last_batch(
     db: sqlite3.Connection, state: ItemState, lead: StoredRecord
 ) -> tuple[bytes | None, int | None]:
     """Find the batch that imported, trashed or restored an item, unless it was edited or moved later."""
-    version, trash = lead.record, state.trash
+    version = lead.record
+    trash = state.trash
     if state.ended:
         return None, None
     if state.is_trashed or (not trash.heads and trash.time > max(version.time, state.position.time)):
-        trash_record, action = (
-            get_record(db, Cid(trash.id)),
-            _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION,
-        )
+        trash_record = get_record(db, Cid(trash.id))
+        action = _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION
         return (
             _batch_columns(action, trash_record.rowid, trash_record.record) if trash_record else (None, None)
         )
@@ -223,7 +225,8 @@ def is_blank_front_page(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ...]:
-    title, path = state.text_merge.title, state.path
+    title = state.text_merge.title
+    path = state.path
     base_name = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
     is_front_page = base_name in FRONT_PAGE_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.

@@ -130,7 +130,8 @@ def _reread_pdf(db: sqlite3.Connection, version: StoredRecord) -> None:
 
 
 def _reread_office_file(db: sqlite3.Connection, version: StoredRecord) -> None:
-    kind, body = document_of(version.record), version.record.body
+    kind = document_of(version.record)
+    body = version.record.body
     # A mail may have such a file attached.
     if kind and kind.suffixes[0] in (*STRUCTURED_SUFFIXES, ".eml"):
         db.execute("DELETE FROM document_text WHERE doc = ?", (version.rowid,))

@@ -80,7 +80,8 @@ def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
 
     If the copy or enclosure is missing later, that then means that it was deleted.
     """
-    comment, original = remark.body, original_of(remark)
+    comment = remark.body
+    original = original_of(remark)
     if not isinstance(comment, Comment) or not (comment.encloses or original):
         return
     if remark.author != OWNER.get(db):

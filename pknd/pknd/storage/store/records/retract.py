@@ -145,7 +145,8 @@ def revoke_false_ownership(db: sqlite3.Connection, first_version: Record) -> Non
 
 def accept_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
     """Extend a retraction to all versions, once a circle's version or drop names its author as the owner."""
-    body, item = record.body, record.item_id
+    body = record.body
+    item = record.item_id
     claimed_owner = (
         body.owner
         if isinstance(body, Item)

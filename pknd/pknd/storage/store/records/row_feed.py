@@ -82,7 +82,8 @@ class RowFeed:
             with contextlib.suppress(RuntimeError):  # a closed loop has no listener
                 loop.call_soon_threadsafe(listener, changes)
 
-        self._comparison_time, self._notify = comparison_time, notify
+        self._comparison_time = comparison_time
+        self._notify = notify
 
     def before_commit(self) -> None:
         """Collect the changes within the transaction. Raises sqlite3.Error."""
@@ -103,13 +104,15 @@ class RowFeed:
 
     def after_commit(self) -> None:
         self._committed_version = self._started_version
-        changes, self._pending_changes = self._pending_changes, None
+        changes = self._pending_changes
+        self._pending_changes = None
         if changes is not None and self._notify is not None:
             self._notify(changes)
 
     def after_rollback(self) -> None:
         """Discard the changes of a rolled-back transaction."""
-        self._started_version, self._pending_changes = self._committed_version, None
+        self._started_version = self._committed_version
+        self._pending_changes = None
 
     def version_of(self, db: sqlite3.Connection) -> int | None:
         """Return the version of the snapshot that `db` reads. Call this before any other read.

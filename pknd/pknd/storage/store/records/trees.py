@@ -222,7 +222,8 @@ class TreeReader:
     def _read_folders(self, folder: str) -> Iterator[Folder]:
         settings = subfolder_settings(self._db, self.tree, folder)
         for name in self.subfolder_names(folder):
-            path, setting = folder_key(folder) + name, settings.get(name)
+            path = folder_key(folder) + name
+            setting = settings.get(name)
             yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
 
     def _with_title(self, folder: Folder) -> Folder:

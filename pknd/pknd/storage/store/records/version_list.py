@@ -179,19 +179,20 @@ def write_version_list(
     late_ids: Collection[Cid],
 ) -> None:
     """Write an item's numbered list from all its versions, and update the indexes of distinct ones."""
-    numbers, by_fingerprint = (
-        version_numbers(versions, item, late_ids),
-        defaultdict[bytes, list[StoredRecord]](list),
-    )
+    numbers = version_numbers(versions, item, late_ids)
+    by_fingerprint = defaultdict[bytes, list[StoredRecord]](list)
     for version in versions:
         by_fingerprint[_fingerprint(version.record, version.record.id in effective_ids)].append(version)
     query = "SELECT record, item, number, facts, is_distinct FROM version WHERE item = ?"
     stored_rows = {row[0]: row for row in db.execute(query, (item,))}
-    rows, to_unindex, to_index = [], [], []
+    rows = []
+    to_unindex = []
+    to_index = []
     for fingerprint, group in by_fingerprint.items():
         distinct_rowids = _pick_distinct_rowids(group, current_ids)
         for version in group:
-            is_distinct, old_row = version.rowid in distinct_rowids, stored_rows.get(version.rowid)
+            is_distinct = version.rowid in distinct_rowids
+            old_row = stored_rows.get(version.rowid)
             if old_row != (
                 row := (version.rowid, item, numbers[version.record.id], fingerprint, is_distinct)
             ):
@@ -211,7 +212,8 @@ def write_version_list(
 
 def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
     """Add a version to its item's list. The version must count, and no stored version may follow it."""
-    record, item = version.record, version.record.item_id
+    record = version.record
+    item = version.record.item_id
     has_list = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
     if not has_list and (first := get_record(db, item)) is not None:
         insert_rows(db, _INSERT, 5, [(first.rowid, item, 1, _fingerprint(first.record, first.shown), True)])

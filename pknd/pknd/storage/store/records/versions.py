@@ -156,7 +156,8 @@ def _advance_by_version(
     Return False if that needs the history.
     """
     item = new_version.record.item_id
-    old_state, knowledge = state_of(db, item), gather_knowledge(db, item, near_authors)
+    old_state = state_of(db, item)
+    knowledge = gather_knowledge(db, item, near_authors)
     if not old_state.heads:
         return False
     current = {
@@ -189,7 +190,8 @@ def _advance_by_version(
 
 def add_placement(db: sqlite3.Connection, record: Record, near_authors: Collection[AuthorId]) -> None:
     """Update an item's state for a newly stored `place` record."""
-    item, state = record.item_id, None
+    item = record.item_id
+    state = None
     is_stale = db.execute("SELECT 1 FROM stale_item WHERE item = ?", (item,)).fetchone()
     # An item with one version may have no list of them yet.
     if not is_stale and count_versions(db, item) > 1:

@@ -17,7 +17,8 @@ from pknd.storage.store.settings import DOUBTED_AUTHOR, OWN_KEY
 
 def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
     """Store one part of a device's removal. Once a removal is first complete, delete the void records."""
-    part, was_complete = removal_part(record), is_removal_complete(db, record.author, device)
+    part = removal_part(record)
+    was_complete = is_removal_complete(db, record.author, device)
     db.execute(
         "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
         (rowid, record.author, device, record.time, None if part is None else part.parts),

@@ -22,7 +22,8 @@ def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
     Each follows from an act of the user or of a circle's admin, so strangers cannot make themselves one.
     """
     people = {author for (author,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
-    owners, choices = people | {me}, circle_choices(db)
+    owners = people | {me}
+    choices = circle_choices(db)
     for roster in rosters(db):
         if roster.owner in owners or roster.circle in choices:
             people |= {roster.owner, *roster.members}

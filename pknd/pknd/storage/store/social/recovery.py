@@ -220,7 +220,8 @@ def _adopt_device_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
 ) -> bool:
     """Adopt the newest complete state of each other device, and the state that this device has lost."""
-    progress, changed = recovery_progress(db), False
+    progress = recovery_progress(db)
+    changed = False
     lost_until = -1 if progress is None else progress.began
     records = [
         record

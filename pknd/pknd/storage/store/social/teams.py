@@ -149,7 +149,8 @@ def change_arrival_time(db: sqlite3.Connection, change: Cid) -> int:
 
 def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: bytes, *, now: int) -> bool:
     """Store the secret of a `key` or `epoch` change. Return False if it does not match the change."""
-    act, founder = log[change].act, log.changes[0].author
+    act = log[change].act
+    founder = log.changes[0].author
     if isinstance(act, Key) and act.hash == secret_hash(secret):
         key = epoch_key(secret, change)
     elif isinstance(act, OldEpoch) and act.tag == EpochKey(secret).tag:

@@ -134,7 +134,8 @@ def feed_by_url(db: sqlite3.Connection, url: str) -> StoredFeed | None:
 
 def add_feed(db: sqlite3.Connection, feed: StoredFeed) -> int:
     """Store a new feed, and return its assigned number."""
-    columns, values = _FEED_COLUMNS.partition(", ")[2], _feed_values(feed)
+    columns = _FEED_COLUMNS.partition(", ")[2]
+    values = _feed_values(feed)
     placeholders = ", ".join("?" * len(values))
     cursor = db.execute(f"INSERT INTO feed ({columns}) VALUES ({placeholders}) RETURNING number", values)  # noqa: S608
     return int(cursor.fetchone()[0])

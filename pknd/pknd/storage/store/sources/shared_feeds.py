@@ -44,10 +44,12 @@ def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
     """File a received version under its feed, if it is an entry."""
     if (record.kind, record.audience) != ("bookmark", "private") or record.author != OWNER.get(db):
         return
-    item, mark = record.item_id, read_feed_entry(record)
+    item = record.item_id
+    mark = read_feed_entry(record)
     if mark is None:
         if record.expires and record.item is None:
-            url, title = body_of(record).url, body_of(record).title
+            url = body_of(record).url
+            title = body_of(record).title
             db.execute(
                 "INSERT OR IGNORE INTO feed_twin SELECT ?1, entry.item FROM feed_entry AS entry"
                 " CROSS JOIN record ON id = entry.record"

@@ -127,13 +127,16 @@ class SiteExport:
     def _plan_site(self, folder: ExportFolder, db: sqlite3.Connection) -> SiteRenderer:
         """Select the items, and work out their paths, entries, backlinks and table of contents."""
         sources = {source.item: source for source in all_sources(db)}
-        dates, links = {}, {}
+        dates = {}
+        links = {}
         co_written = CoWrittenFilter(folder.previous_paths)
-        now, self._notes = self._env.now(), co_written.notes
+        now = self._env.now()
+        self._notes = co_written.notes
         for stored in select_versions(
             db, self._request, self._view, now=now, audience=PUBLIC, accepts=co_written.accepts
         ):
-            record, exported = stored.record, describe_item(db, stored, sources.get(stored.record.item_id))
+            record = stored.record
+            exported = describe_item(db, stored, sources.get(stored.record.item_id))
             self._items[exported.item] = exported, body_of(record)
             merged = (
                 [stored]
@@ -206,7 +209,8 @@ class SiteExport:
     async def _render_item(self, folder: ExportFolder, renderer: Renderer, item_id: str) -> RenderedText:
         """Render an item of the site. It can link to and embed only items that are in the site too."""
         cid = parse_cid(item_id)
-        exported, source_text = self._items[cid][0], await self._write_or_read_content(cid, folder)
+        exported = self._items[cid][0]
+        source_text = await self._write_or_read_content(cid, folder)
         html = (
             await renderer.render_text(source_text, exported.media_type, exported.title)
             if source_text
@@ -225,9 +229,9 @@ class SiteExport:
     ) -> None:
         (exported, item), entry = self._items[cid], self._entries[cid]
         broken_links = set[str]()
-        html, text = (
-            rendered.html,
-            assemble_html(rendered, partial(self._sanitize_html, site_root="../", broken_links=broken_links)),
+        html = rendered.html
+        text = assemble_html(
+            rendered, partial(self._sanitize_html, site_root="../", broken_links=broken_links)
         )
         if broken_links:
             names = ", ".join(f'"{unquote(href)}"' for href in sorted(broken_links))
@@ -313,7 +317,9 @@ class SiteExport:
         return f"data:{_SVG};base64,{b64encode(data).decode()}"
 
     def _write_feed_and_lists(self, folder: ExportFolder, web_pages: SiteRenderer) -> None:
-        view, base, now = self._view, self._base_url, self._env.now()
+        view = self._view
+        base = self._base_url
+        now = self._env.now()
         author = view.names.get(view.me, "")
         feed = AtomFeed(
             base or did_key(view.me), self._title, author, self._feed_entries, base and base + FEED_FILE, base

@@ -103,7 +103,8 @@ def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, 
         open_export(path, out, needed_suffixes=_DUMP_SUFFIXES) as archive,
         TemporaryFile(dir=out.folder) as spool,
     ):
-        entities, dump = EntityIndex(spool, out), _find_xml_dump(archive, out.name)
+        entities = EntityIndex(spool, out)
+        dump = _find_xml_dump(archive, out.name)
         with archive.open(dump) as file:
             yield from entities.read_xml(file)
         files = [entry for entry in visible_files(archive) if entry is not dump]
@@ -116,7 +117,8 @@ def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, 
         open_export(path, out, needed_suffixes=_DUMP_SUFFIXES) as archive,
         TemporaryFile(dir=out.folder) as spool,
     ):
-        entities, files = EntityIndex(spool, out), visible_files(archive)
+        entities = EntityIndex(spool, out)
+        files = visible_files(archive)
         tables = TableReader(archive, files, entities, out.name)
         yield from tables.read()
         for page_id, page in entities.by_class["Page"].items():
@@ -157,7 +159,9 @@ class _Site:
     """Confluence pages built from the objects of a dump, sorted by their position among siblings."""
 
     def __init__(self, entities: EntityIndex, out: ConversionOutput) -> None:
-        self._entities, self._out, by_class = entities, out, entities.by_class
+        self._entities = entities
+        self._out = out
+        by_class = entities.by_class
         self._page_fields = (
             by_class[OTHER_CLASS] | by_class["Page"] | by_class["Folder"] | by_class["BlogPost"]
         )
@@ -177,10 +181,8 @@ class _Site:
         for page in self.pages.values():
             page.parent = self.pages.get(self._parents.get(page.id, ""))
         for fields in by_class["Labelling"].values():
-            label, labelled_page = (
-                by_class["Label"].get(fields.get("label", ""), {}),
-                self.pages.get(fields.get("content", "")),
-            )
+            label = by_class["Label"].get(fields.get("label", ""), {})
+            labelled_page = self.pages.get(fields.get("content", ""))
             # Labels of the namespace "my" are personal.
             if labelled_page and "name" in label and label.get("namespace", "global") == "global":
                 labelled_page.labels.append(label["name"])
@@ -234,17 +236,16 @@ class _Site:
         )
 
     def _build_pages(self) -> Iterator[ConfluencePage]:
-        spaces, omissions = self._entities.by_class["Space"], self._out.omissions
+        spaces = self._entities.by_class["Space"]
+        omissions = self._out.omissions
         has_several_spaces = (
             len({fields["space"] for fields in self._page_fields.values() if "space" in fields}) > 1
         )
         parents = set(self._parents.values())
         for page_id, fields in sorted(self._page_fields.items(), key=lambda pair: _page_sort_key(pair[1])):
-            space, title, status = (
-                spaces.get(fields.get("space", ""), {}),
-                fields.get("title", ""),
-                _status(fields),
-            )
+            space = spaces.get(fields.get("space", ""), {})
+            title = fields.get("title", "")
+            status = _status(fields)
             if status in ("deleted", "trashed"):
                 omissions.add(_TRASH, title)
                 continue
@@ -404,7 +405,8 @@ class _Site:
         if comments := self._comments.get(page.id):
             add_child(body, "h2", "Comments")
         for comment_id, fields in comments or ():
-            comment, name = add_child(body, "blockquote"), self._user_names.get(fields.get("creator", ""))
+            comment = add_child(body, "blockquote")
+            name = self._user_names.get(fields.get("creator", ""))
             byline = filter(None, (name or fields.get("creatorName"), fields.get("creationDate", "")[:10]))
             add_child(add_child(comment, "p"), "b", ", ".join(byline))
             if passage := self._quoted_passages.get(comment_id):
@@ -418,7 +420,8 @@ class _Site:
         size = tags = 0
         for object_id, fields in ((page.id, self._page_fields[page.id]), *self._comments.get(page.id, ())):
             text = self._entities.read_body(object_id, fields)[0]
-            size, tags = size + len(text), tags + text.count("<") + 1
+            size = size + len(text)
+            tags = tags + text.count("<") + 1
             if size > MAX_PAGE_BYTES or tags > MAX_TAGS:
                 problem = f'the page "{page.title}" in {self._out.name} is too large'
                 raise CaptureError("too-large", problem, "split it and export again")

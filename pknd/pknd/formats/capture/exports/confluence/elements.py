@@ -60,7 +60,8 @@ def add_child(parent: Element, tag: str, text: str = "", **attributes: str) -> E
 def add_checkbox(list_item: Element, *, is_checked: bool) -> None:
     """Insert a checkbox at the start of an HTML list item, which turns the item into a task."""
     box = list_item.makeelement("input", type="checkbox", **({"checked": ""} if is_checked else {}))
-    box.tail, list_item.text = list_item.text, None
+    box.tail = list_item.text
+    list_item.text = None
     list_item.insert(0, box)
 
 

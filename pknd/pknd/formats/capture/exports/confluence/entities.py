@@ -79,7 +79,8 @@ class EntityIndex:
         self.by_class = defaultdict[str, dict[str, Fields]](dict)
         self.knows_restrictions = True
         """False if the dump does not tell which pages are restricted."""
-        self._spool, self._out = spool, out
+        self._spool = spool
+        self._out = out
         self._body_spans: dict[str, tuple[int, int]] = {}
         self._body_ids: dict[str, str] = {}
         self._object_count = self._char_count = 0

@@ -85,7 +85,8 @@ class _HtmlExportReader:
     """Reader of a Confluence HTML export. It reads all titles, parents and anchors first, then the texts."""
 
     def __init__(self, archive: ZipFile, out: ConversionOutput) -> None:
-        self._archive, self._out = archive, out
+        self._archive = archive
+        self._out = out
         self._entries = {unquote(entry.filename): entry for entry in visible_files(archive)}
         self._pages: dict[str, ConfluencePage] = {}
         self._file_names: dict[ConfluencePage, str] = {}

@@ -31,7 +31,8 @@ def record_anchors(page: ConfluencePage, body: Element) -> None:
 
     With these, a link to `#MyPage-FirstSteps` can be rewritten to `#first-steps`.
     """
-    slug_counts, prefix = Counter[str](), normalise_name(page.title)
+    slug_counts = Counter[str]()
+    prefix = normalise_name(page.title)
     for heading in body.iter(*HEADINGS):
         text = "".join(heading.itertext())
         slug = "-".join(re.sub(r"[^\w\s-]", "", text.lower()).replace("_", " ").replace("-", " ").split())
@@ -41,7 +42,8 @@ def record_anchors(page: ConfluencePage, body: Element) -> None:
             # In a table cell a heading becomes a bold line, which needs an anchor of its own.
             heading.set("data-anchor", "")
             heading.set("id", heading.get("id") or slug)
-            fragment, number = heading.get("id"), ""
+            fragment = heading.get("id")
+            number = ""
         else:
             number = str(slug_counts[slug] or "")
             fragment = f"{slug}-{number}" if number else slug
@@ -109,7 +111,8 @@ class LinkTargets:
             parts = urlsplit(href)
         except ValueError:
             return None
-        path, query = parts.path.removeprefix("./"), parse_qs(parts.query)
+        path = parts.path.removeprefix("./")
+        query = parse_qs(parts.query)
         if match := _ATTACHMENT_FILE.fullmatch(path):
             return self._attachments_by_id.get(match[1])
         if match := _DOWNLOAD_URL.search(path):

@@ -78,7 +78,10 @@ class StorageConverter:
     def __init__(
         self, page: ConfluencePage, targets: LinkTargets, user_names: Mapping[str, str], omissions: Omissions
     ) -> None:
-        self._page, self._targets, self._user_names, self._omissions = page, targets, user_names, omissions
+        self._page = page
+        self._targets = targets
+        self._user_names = user_names
+        self._omissions = omissions
         self._listing_budget = _MAX_LISTED_PAGES
 
     def convert(self, body: Element) -> None:
@@ -106,17 +109,16 @@ class StorageConverter:
         resource = next((child for child in element.iterchildren("*") if child.tag.startswith("ri-")), None)
         if resource is None:
             return "", ""
-        space, title = (
-            resource.get("ri:space-key") or self._page.space,
-            resource.get("ri:content-title") or "",
-        )
+        space = resource.get("ri:space-key") or self._page.space
+        title = resource.get("ri:content-title") or ""
         if resource.tag == "ri-url":
             return resource.get("ri:value") or "", resource.get("ri:value") or ""
         if resource.tag == "ri-user":
             key = resource.get("ri:userkey") or resource.get("ri:account-id") or ""
             return "", "@" + (self._user_names.get(key) or resource.get("ri:username") or "unknown user")
         if resource.tag == "ri-attachment":
-            address, name = self._resolve_target(resource)[0], resource.get("ri:filename") or ""
+            address = self._resolve_target(resource)[0]
+            name = resource.get("ri:filename") or ""
             owner = self._targets.find(address) if address else self._page
             return f"/download/attachments/{owner.id if owner else 0}/{quote(name, safe='')}", name
         if resource.tag == "ri-content-entity":
@@ -136,7 +138,8 @@ class StorageConverter:
 
     def _convert_picture(self, element: Element) -> None:
         (address, name), caption = self._resolve_target(element), element.find("ac-caption")
-        alt, width = element.get("ac:alt") or name, element.get("ac:width") or ""
+        alt = element.get("ac:alt") or name
+        width = element.get("ac:width") or ""
         if "emoticon" in (kind := element.get("ac:class") or ""):
             rewrite_element(element, "span", to_emoji(None, kind.rpartition("emoticon-")[2], alt))
             return
@@ -158,17 +161,16 @@ class StorageConverter:
             for child in element.iterchildren("ac-parameter", "ac-default-parameter")
         }
         texts = {key: element_text(parameter) for key, parameter in parameters.items()}
-        rich_body, plain_body = element.find("ac-rich-text-body"), element.find("ac-plain-text-body")
+        rich_body = element.find("ac-rich-text-body")
+        plain_body = element.find("ac-plain-text-body")
         text = "" if plain_body is None else "".join(plain_body.itertext())
         rewrite_element(element, "span", "")
         if name in _HIDING_MACROS:
             self._omissions.add(_CONDITIONAL_PASSAGES, self._page.title)
             return
         if name in CALLOUTS or name in ("panel", "expand"):
-            tag, title = (
-                "details" if name == "expand" else "blockquote",
-                texts.get("title") or texts.get("", ""),
-            )
+            tag = "details" if name == "expand" else "blockquote"
+            title = texts.get("title") or texts.get("", "")
             rewrite_element(element, tag, data_callout=CALLOUTS.get(name, "note"), title=title)
         elif name in _CODE_MACROS:
             add_child(add_child(element, "p"), "b", texts.get("title", ""))
@@ -241,7 +243,8 @@ class StorageConverter:
 
         Such an element has its content twice, in the editor's format and as fallback HTML. One copy is kept.
         """
-        node, fallback = element.find("ac-adf-node"), element.find("ac-adf-fallback")
+        node = element.find("ac-adf-node")
+        fallback = element.find("ac-adf-fallback")
         if node is None:
             return
         parameters = {parameter.get("key") or "": parameter for parameter in node.iter("ac-adf-parameter")}

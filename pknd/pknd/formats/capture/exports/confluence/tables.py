@@ -69,7 +69,9 @@ class TableReader:
     """Reader of the CSV tables that lie beside `content.csv` in an archive. It adds them to `entities`."""
 
     def __init__(self, archive: ZipFile, files: Sequence[ZipInfo], entities: EntityIndex, name: str) -> None:
-        self._archive, self._entities, self._export_name = archive, entities, name
+        self._archive = archive
+        self._entities = entities
+        self._export_name = name
         table_files = [
             (table[1], table[2].lower(), entry)
             for entry in files
@@ -103,7 +105,8 @@ class TableReader:
         yield from self._read_users()
 
     def _read_contents(self) -> Iterator[int]:
-        entities, text_classes = self._entities, ("Page", "BlogPost", "Comment", "Changes")
+        entities = self._entities
+        text_classes = ("Page", "BlogPost", "Comment", "Changes")
         for row in self._read_rows(
             "content", "contentid", "contenttype", "title", "content_status", "parentid"
         ):
@@ -205,7 +208,8 @@ class TableReader:
 
     def _read_lines(self, file: IO[bytes], entry: ZipInfo) -> Iterator[str]:
         # Names end in .gz whether or not the table is compressed.
-        magic, chars = file.read(2), 0
+        magic = file.read(2)
+        chars = 0
         file.seek(0)
         encoding = "utf-16" if magic in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
         data = gzip.GzipFile(fileobj=file, mode="rb") if magic == GZIP_MAGIC else file

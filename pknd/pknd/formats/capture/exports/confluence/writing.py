@@ -54,7 +54,8 @@ class PageWriter:
     def __init__(
         self, pages: Sequence[ConfluencePage], addresses: Sequence[str], out: ConversionOutput
     ) -> None:
-        self._pages, self._out = pages, out
+        self._pages = pages
+        self._out = out
         self._wiki_url = next((address.rstrip("/") for address in addresses if "://" in address), "")
         self.targets = LinkTargets(pages, addresses)
 
@@ -115,7 +116,8 @@ class PageWriter:
             self._out.omissions.add(_PRIVATE_LINKS, page.title)
             rewrite_element(element, "span", element.get("alt") or "" if element.tag == "img" else None)
             return None
-        address, fragment = relative_href(target.path, page.path), ""
+        address = relative_href(target.path, page.path)
+        fragment = ""
         if isinstance(target, ConfluencePage):
             name = unquote(link.partition("#")[2])
             fragment = name and "#" + quote(target.anchors.get(normalise_name(name), name), safe="-_.~")
@@ -140,7 +142,8 @@ class PageWriter:
         A full URL stays. A link such as `/display/X` gets the old wiki's address, if that is known.
         Other links, and missing files, become plain text and are reported to the user.
         """
-        omissions, name = self._out.omissions, element.get("alt") or element_text(element)
+        omissions = self._out.omissions
+        name = element.get("alt") or element_text(element)
         if "://" in link[:12] or link.startswith(("mailto:", "tel:", "data:", "//")):
             if host := self.targets.guess_wiki_host(link):
                 omissions.add(_OLD_WIKI_LINKS, host)
