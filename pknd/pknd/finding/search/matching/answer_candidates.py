@@ -164,7 +164,7 @@ def _parse_question(
 def _scores_by_words(
     index: IndexReader, parsed: _ParsedQuestion, relevances: Mapping[int, float]
 ) -> dict[int, float]:
-    """Score the matches by the words that they share with the question. Keep those that reach `WORD_THRESHOLD`."""
+    """Score the matches by the words shared with the question. Keep those that reach `WORD_THRESHOLD`."""
     terms = parsed.query.terms
     weights = parsed.statistics.weights()
     docs = np.array([*relevances], np.uint32)

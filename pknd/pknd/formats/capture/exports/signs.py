@@ -71,7 +71,7 @@ class ExportLayout:
     descriptor: str = ""  # The name of a member that lies only in an export's own folder.
     excluded_names: str = ""  # The names that it never takes.
     needs_majority: bool = False  # Most files that have a mark's path must have its content.
-    page_pattern: str = ""  # The names of its pages, if these are ordinary notes that need no unfolding.
+    page_pattern: str = ""  # The names of its pages, if these are ordinary notes that need no conversion.
 
 
 class SourceProgram:

@@ -39,7 +39,7 @@ class _IgnoreFile:
 
     base: str  # the folder that they apply to, with a trailing slash
     name: str
-    matchers: dict[int, _Matcher]  # by reading
+    matchers: dict[int, _Matcher]  # by variant
     error: OSError | None = None
 
 
