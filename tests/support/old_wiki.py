@@ -29,7 +29,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
-from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from tests.support.authoring import seen
 from tests.support.forging import publish_unplanned
 from tests.support.inside import Inside

@@ -71,9 +71,10 @@ from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import retry_on_conflict
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.typed_folders import checked_folder, checked_optional_folder
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of

@@ -30,7 +30,8 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_notes

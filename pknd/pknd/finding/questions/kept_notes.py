@@ -20,7 +20,8 @@ from pkn_protocol.records.referrals import SOLVED
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import Enclosures
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_result
-from pknd.library.publishing.publisher import Publisher, SignedDraft
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.references import find_record
 from pknd.library.remarks.answer_notes import reason_cannot_keep
 from pknd.library.remarks.service import RemarkService

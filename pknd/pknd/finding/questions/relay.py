@@ -37,7 +37,8 @@ from pknd.library.publishing.preconditions import (
     not_ended_or_erased,
     same_result,
 )
-from pknd.library.publishing.publisher import Publisher, SignedDraft
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
 from pknd.social.trust.audiences import describe_audience

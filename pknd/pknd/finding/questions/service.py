@@ -35,7 +35,8 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_with_state
 from pknd.library.remarks.onward import read_other_side
 from pknd.library.remarks.service import RemarkService, check_no_secret, validate_text

@@ -23,7 +23,7 @@ from pknd.library.publishing.preconditions import (
     same_heads,
     same_remarks,
 )
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView

@@ -22,7 +22,8 @@ from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.editing.copies import draft_copy
 from pknd.library.publishing.preconditions import retry_on_conflict
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment

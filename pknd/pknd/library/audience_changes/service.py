@@ -55,8 +55,9 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, item_id_in_link
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import excerpt_source_ids
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.shown_text import fetch_for_display
 from pknd.library.versions.successors import find_replaced_ids, warn_of_concurrent_versions
 from pknd.social.circles.legacy.older_members import remaining_erasures

@@ -27,7 +27,7 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.deleting.kept_history import comment_section
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.remarks.signature_files import build_signature_file, export_file_name, public_name
 from pknd.library.versions.item_text import current_text, load_versions
 from pknd.social.trust.own_circles import PRIVATE

@@ -20,7 +20,8 @@ from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.editing.placing import draft_trashing
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import load_versions
 from pknd.storage.environment import Environment

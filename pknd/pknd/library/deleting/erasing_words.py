@@ -37,8 +37,8 @@ from pknd.library.deleting.words import WordMatcher
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.gate import UnsignedRecord, recognised_word_drafts
 from pknd.library.publishing.preconditions import same_remarks
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.uploads import replace_names_with_ids
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, read_merged_text
 from pknd.social.trust.view import PeopleView

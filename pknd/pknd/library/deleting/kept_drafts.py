@@ -17,7 +17,7 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.deleting.erased_words import ErasedWorkFinder
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView

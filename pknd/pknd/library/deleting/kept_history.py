@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView

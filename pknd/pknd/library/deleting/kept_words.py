@@ -22,7 +22,8 @@ from pknd.library.deleting.retract import Retractor
 from pknd.library.publishing.attachments import AttachmentPlan
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_result
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import load_versions
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE

@@ -16,8 +16,9 @@ from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import AttachmentPlan
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.successors import order_replaced_ids
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import stored_versions

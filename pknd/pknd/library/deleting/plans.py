@@ -34,8 +34,8 @@ from pknd.library.editing.edit import apply_edit
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import Precondition, same_remarks
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import check_not_ended, is_admin, is_own, may_edit
 from pknd.social.circles.read_only import check_writer

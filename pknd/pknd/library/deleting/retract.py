@@ -41,7 +41,8 @@ from pknd.library.editing.copies import draft_restoration
 from pknd.library.publishing.attachments import AttachmentPlan, plan_attachments
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin

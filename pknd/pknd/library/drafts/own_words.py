@@ -17,7 +17,8 @@ from pknd.library.deleting.typed_text import recover_typed_text
 from pknd.library.live.page import Page, remaining_text
 from pknd.library.live.point import read_live_state
 from pknd.library.live.stored import load_drafts
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import schedule_erasure

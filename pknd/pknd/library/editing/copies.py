@@ -28,8 +28,8 @@ from pknd.library.editing.edit import apply_edit
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_previous_version
 from pknd.library.sources.files import digest_of_file
 from pknd.library.versions.item_text import merged_text

@@ -15,7 +15,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
 from pknd.social.circles.read_only import check_writer, has_reader_role
 from pknd.social.trust.audiences import (

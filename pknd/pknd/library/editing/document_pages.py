@@ -41,10 +41,11 @@ from pknd.library.editing.attaching import AttachmentService
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.targets import aliases_of, hrefs_of
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.library.publishing.uploads import safe_file_name
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_item, find_with_state
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.converted_files import is_converted

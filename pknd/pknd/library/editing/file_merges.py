@@ -11,7 +11,8 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
 from pknd.library.editing.merge import draft_merge, plan_merge
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, current_text, load_versions, merge_version_texts
 from pknd.storage.environment import Environment

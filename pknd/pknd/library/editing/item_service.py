@@ -10,7 +10,7 @@ from pkn_protocol.control.items import Comment, EditRequest, Published
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.attaching import AttachmentService
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 
 
 class ItemService(Protocol):

@@ -24,8 +24,8 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version, excerpt_source_ids
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import exact_ref, find_item, find_record
 from pknd.library.versions.editors import check_may_edit, check_not_late
 from pknd.library.versions.item_text import load_versions, read_merged_text

@@ -13,8 +13,8 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import read_merged_text
 from pknd.library.versions.successors import find_replaced_ids, kind_after_edit
 from pknd.storage.store.contents.files import BlockFiles

@@ -30,8 +30,9 @@ from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.preconditions import not_ended_or_erased
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_stated_audience
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import (
     exact_ref,
     find_item,

@@ -31,7 +31,7 @@ from pknd.library.editing.plan import SharedEdit
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.live.page import Page
 from pknd.library.live.stored import StoredDraft
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import (
     load_versions,
     merge_version_texts,

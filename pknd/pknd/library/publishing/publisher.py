@@ -6,25 +6,15 @@ import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
-from typing import Concatenate, ParamSpec
 from weakref import WeakValueDictionary
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD
-from pkn_protocol.records.batches import BATCH_FIELD
-from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.feed_entries import ENTRY_FIELD, FeedEntryInfo
-from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.text.sketch import Sketch
-from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
@@ -32,11 +22,10 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.hidden_comments import (
     find_legacy_comments,
-    strip_hidden_comments,
     was_hidden_by_user,
 )
 from pknd.library.contents.media_texts import add_media_metadata, store_document_text
-from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, reuse_payload
+from pknd.library.contents.payloads import FileReference, plan_payload, reuse_payload
 from pknd.library.links.mentions import with_known_mentions, with_mentions
 from pknd.library.links.reused_titles import retarget_reused_titles
 from pknd.library.links.tables import (
@@ -62,6 +51,7 @@ from pknd.library.publishing.gate import (
 from pknd.library.publishing.next_version import version_time, with_inherited_fields
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, retry_on_conflict
 from pknd.library.publishing.uploads import is_uploaded
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.publishing.web_pages import copy_web_page_fields, with_web_page
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
@@ -83,99 +73,8 @@ from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.kept_back import release_published
-from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
+from pknd.storage.store.sources.source_files import Source, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import plain_text, saved_page
-
-_P = ParamSpec("_P")
-_NO_FIELDS = Item("")
-
-
-def _make_field_setter(
-    _: Callable[Concatenate[str, _P], Item],
-) -> Callable[Concatenate[UnsignedVersion, _P], UnsignedVersion]:
-    """Make a method that sets fields. The type checker takes its keywords from `Item`."""
-    return lambda draft, /, *_, **fields: replace(draft, fields=replace(draft.fields, **fields))
-
-
-@value_class
-class UnsignedVersion:
-    """New item, or new version of an item, that is not signed yet."""
-
-    parsed: ParsedContent
-    audience: str
-    item: Cid | None = None  # None for a new item
-    replaces: tuple[Cid, ...] = ()
-    fields: Item = _NO_FIELDS
-    """The record's fields that do not come from its content.
-
-    An existing item keeps its folder, rank, `was`, editors and level unless they are set here.
-    """
-    source: SourceFile | None = None
-    """The source file on disk that the draft was read from."""
-    moved_from: Path | None = None
-    """The previous path of the source file, if it has moved."""
-    keep_metadata: bool = False  # keep the camera metadata of a picture or video
-    same_content_as: Record | None = None
-    """An existing version whose binary content the draft reuses."""
-    words_from: Record | None = None
-    """The version of another item with the same content, whose recognised words are copied."""
-    expires: int | None = None
-    """When the item expires and is deleted on all machines, in ms since 1970."""
-    base: Record | None = None
-    """The version that the draft continues."""
-    feed_entry: FeedEntryInfo | None = None
-    web_page: SavedPage | None = None
-    """The freshly fetched text of a bookmark's web page."""
-    targets: Targets | None = None
-    """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
-    link_base_path: Path | None = None
-    """The file that relative links start from, if that is not the item's source file."""
-    is_attached: bool = False
-    """Whether it is a new item, published only because a note embeds it."""
-    is_by_others: bool = False
-    """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
-    is_move_notice: bool = False
-    """Whether it is the "This has moved" version that ends an old item after an audience change."""
-    uses_legacy_hiding: bool = False
-    """Whether a passage that an earlier release hid from the item's readers stays hidden."""
-    batch: bytes | None = None  # shared by the first versions of one import
-    preconditions: tuple[Precondition, ...] = ()
-
-    with_fields = _make_field_setter(Item)
-
-    @property
-    def extra(self) -> dict[str, Value]:
-        """The record's fields outside its body."""
-        fields: dict[str, Value] = {
-            ATTACHED_FIELD: self.is_attached,
-            MOVED_FIELD: self.is_move_notice,
-            BATCH_FIELD: self.batch or False,
-            ENTRY_FIELD: self.feed_entry is not None and self.feed_entry.to_field(),
-        }
-        return {name: value for name, value in fields.items() if value}
-
-    def split_hidden(self) -> tuple[ParsedContent, Sequence[Insertion]]:
-        """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
-        if self.audience == PRIVATE:
-            return self.parsed, ()
-        return strip_hidden_comments(self.parsed, legacy_rules=self.uses_legacy_hiding)
-
-    @property
-    def content(self) -> ParsedContent:
-        """Return the content for readers, without private comments such as `<!-- -->`. Blocking."""
-        return self.split_hidden()[0]
-
-
-@value_class
-class SignedDraft:
-    """Signed draft that is ready to be stored."""
-
-    record: Record
-    plan: PlannedPayload | None
-    draft: UnsignedVersion
-    sketch: Sketch | None
-    hidden: Sequence[Insertion] = ()
-    blocks_on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
 
 
 @dataclass

@@ -9,7 +9,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.publishing.preconditions import not_ended_or_erased
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.own_circles import PUBLIC
 
 

@@ -27,8 +27,9 @@ from pknd.library.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, 
 from pknd.library.editing.moves import no_such_folder_error
 from pknd.library.editing.placing import draft_placement
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.reading.trash import trash_condition, trashed_folder_of, who_trashed
 from pknd.social.circles.read_only import check_writer

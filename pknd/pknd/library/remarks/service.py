@@ -49,7 +49,8 @@ from pknd.library.publishing.bookmarks import is_feed_entry, read_bookmark_note
 from pknd.library.publishing.drafts import hidden_comments_notice
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import WriteConflict, not_ended_or_erased
-from pknd.library.publishing.publisher import Publisher, SignedDraft
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
 from pknd.library.remarks.answer_notes import warn_of_comment_on_note

@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.sources import source_hash
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.item_text import load_versions

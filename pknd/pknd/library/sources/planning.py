@@ -21,8 +21,8 @@ from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, needs_link_update
 from pknd.library.publishing.bookmarks import read_bookmark_note
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_heads, same_source
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.carry_over import carry_over_metadata
 from pknd.library.sources.converted_files import is_converted

@@ -35,10 +35,11 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.publishing.web_pages import WebPage, is_much_shorter
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE

@@ -28,7 +28,8 @@ from pknd.formats.http_client.client import FetchLimits, HttpClient
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import parse_web_address
 from pknd.library.links.companion_files import downloads_of, is_transcript
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_item
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment

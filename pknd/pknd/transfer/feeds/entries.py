@@ -19,8 +19,8 @@ from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.html_markdown import escape_markdown, link_target
 from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedEntry, FeedFacts
-from pknd.library.publishing.publisher import SignedDraft, UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import get_record, stored_versions

@@ -15,8 +15,9 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.editing.copies import load_content
 from pknd.library.publishing.preconditions import same_heads
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment

@@ -26,7 +26,8 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
 from pknd.library.publishing.drafts import analysis_input_of
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE

@@ -18,7 +18,8 @@ from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
 from pknd.library.publishing.preconditions import retry_on_conflict
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import is_own

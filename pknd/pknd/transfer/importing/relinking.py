@@ -21,7 +21,8 @@ from pknd.library.links.tables import (
 )
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
 from pknd.library.links.warnings import link_warnings
-from pknd.library.publishing.publisher import Publisher, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.planning import FilePlan, draft_with_links, lacks_links, plan_file
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment

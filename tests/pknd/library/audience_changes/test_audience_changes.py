@@ -21,7 +21,7 @@ from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import did_key, parse_cid, short_id
 from pknd.daemon import Daemon
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home

@@ -20,8 +20,8 @@ from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
-from pknd.library.publishing.publisher import UnsignedVersion
 from pknd.library.publishing.revisions import draft_next_version
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.storage.store.records.lookup import get_record
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with

@@ -16,7 +16,7 @@ from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.audiences import find_audience
 from tests.support.audience_changes import change_audience, write
 from tests.support.authoring import TEXT, friends, has_states, reads, refused, seen

@@ -35,7 +35,7 @@ from pkn_protocol.sign_offs.marks import MARK_TEXTS
 from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
-from pknd.library.publishing.publisher import UnsignedVersion
+from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.circles.roles import RoleCommands
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen

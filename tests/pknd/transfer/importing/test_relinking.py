@@ -17,7 +17,8 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.publishing.analysis import TextAnalysis
-from pknd.library.publishing.publisher import Publisher, SignedDraft, UnsignedVersion
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.planning import AudienceRules
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import SourceFile
