@@ -55,7 +55,7 @@ _USE = (
     "tests/pknd/faces/web/test_sources.py",
     "tests/pknd/formats/media/test_reader.py",
     "tests/pknd/formats/html",
-    "tests/e2e/search/test_other_words.py",
+    "tests/search/scenarios/test_other_words.py",
     "tests/cli/test_help.py",
     # It needs the tools that write the manual.
     "--deselect=tests/cli/test_help.py::test_the_command_reference_is_up_to_date",

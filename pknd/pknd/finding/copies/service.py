@@ -37,8 +37,9 @@ from pknd.finding.copies.suppliers import (
     plan_refreshes,
     plan_update,
 )
+from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.peers.peer_query import decode_valid_records
-from pknd.finding.search.peers.recent_hits import HitSource, RecentHits
+from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.references import find_item, id_range
 from pknd.library.versions.item_text import load_versions
 from pknd.network.channel.connection import Connection

@@ -15,7 +15,7 @@ from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.meaning.service import MeaningSearch
-from pknd.finding.search.presenting.results import QueryState
+from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.store import Store
 

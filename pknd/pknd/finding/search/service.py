@@ -30,7 +30,8 @@ from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.recipients import Recipients
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.finding.search.presenting.hints import has_poor_results, hint_for
-from pknd.finding.search.presenting.results import DisplayedResults, Presenter, QueryState
+from pknd.finding.search.presenting.results import DisplayedResults, Presenter
+from pknd.finding.search.query_state import QueryState
 from pknd.finding.search.unquoted_retry import query_with_retry
 from pknd.library.reading.summaries import SourceDevices
 from pknd.network.channel.network import Network

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice, takewhile
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -30,15 +30,13 @@ from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants
 from pknd.finding.search.matching.answering import is_solved, shows_knowledge
+from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
-
-if TYPE_CHECKING:
-    from pknd.finding.search.meaning.ranking import QueryEmbedding
 
 _MAX_MATCHES = 1_000
 """Maximum number of matches examined for one question. Lower ones share only common words with it."""
@@ -70,7 +68,7 @@ def find_answering_notes(
     lang: str,
     filters: ItemFilter,
     is_eligible: Callable[[StoredRecord], bool],
-    embedding: QueryEmbedding | None = None,
+    embedding: Embedding | None = None,
 ) -> list[LocalHit]:
     """List the notes that pass `is_eligible` and may answer the question `title`, the best first.
 

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching.comments import CommentsByItem, merge_comment_matches
 from pknd.finding.search.matching.compound_parts import CompoundFinder, find_compound_hits
-from pknd.finding.search.matching.compounds import SplitCompound, add_part_terms, add_split_compound_hits
+from pknd.finding.search.matching.compounds import add_split_compound_hits
+from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.leads import HiddenLeadsCache
 from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, search_index, statistics_of
@@ -27,16 +25,12 @@ from pknd.finding.search.matching.strangers import ExcludedDocuments, ExclusionC
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.matching.whole_codes import boost_exact_codes
-from pknd.finding.search.presenting.item_passages import select_passages
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.restricted import DocumentSubset, ExtendedIndex, RestrictedIndex
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
-
-if TYPE_CHECKING:
-    from pknd.finding.search.meaning.ranking import QueryEmbedding
+from pknd.storage.store.records.lookup import ItemFilter
 
 MAX_MATCHES = 4000
 """Maximum number of matches to examine when most of them are duplicates."""
@@ -104,7 +98,7 @@ class Matcher:
         *,
         rescore: bool = True,
         in_comments: bool = False,
-        embedding: QueryEmbedding | None = None,
+        embedding: Embedding | None = None,
     ) -> MatchResult:
         """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
         db = self.db
@@ -279,32 +273,3 @@ class MatcherFactory:
             self._withheld(),
             finds_leads=leads,
         )
-
-
-def matching_passages(
-    db: sqlite3.Connection,
-    items: Sequence[StoredRecord],
-    parsed_query: ParsedQuery,
-    statistics: Statistics,
-    compound_docs: Collection[int],
-    text_of: TextLoader,
-    embedding: QueryEmbedding | None = None,
-) -> dict[Cid, Passage | None]:
-    """Pick the passage to show for each item, also if it has a query word in a compound or as two words."""
-    by_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
-    for stored in items:
-        split_compounds = tuple(word for word in parsed_query.split_compounds if stored.rowid in word.docs)
-        by_form[stored.rowid in compound_docs, split_compounds].append(stored)
-    passages = {}
-    for (in_compound, split_compounds), group in by_form.items():
-        widened_query = parsed_query.widened_query if in_compound else None
-        query, form_statistics = add_part_terms(
-            widened_query or parsed_query.query, split_compounds, statistics
-        )
-        for stored, passage in zip(
-            group, select_passages(db, group, query, form_statistics, text_of), strict=True
-        ):
-            passages[stored.record.id] = (
-                embedding.choose_passage(db, stored, query, passage, text_of) if embedding else passage
-            )
-    return passages

@@ -23,7 +23,6 @@ from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.presenting.hints import filters_as_typed
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.periods import checked_period
@@ -45,11 +44,22 @@ def parse_request(
         filters = build_filter(matcher.db, view, request, typed, now, names)
         return matcher.parse_query(query_text, filters, request.limit, as_typed=request.as_typed), filters
     except BadQuery as error:
-        if isinstance(error, EmptyQuery) and (filter_values := filters_as_typed(request, typed)):
+        if isinstance(error, EmptyQuery) and (filter_values := _filters_as_typed(request, typed)):
             message = "there are filters but no words to search for"
             listing = Step.FILTER_ITEMS
             raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filter_values)) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
+
+
+def _filters_as_typed(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
+    """Return a query's filters by name, as typed. Several tags are joined with spaces."""
+    filters = {
+        "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),
+        "author": request.author or typed.author,
+        "kind": request.kind or typed.kind,
+        "since": typed.since,
+    }
+    return {name: str(value) for name, value in filters.items() if value}
 
 
 def may_find_leads(

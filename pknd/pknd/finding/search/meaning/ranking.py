@@ -27,8 +27,8 @@ from pkn_protocol.values import value_class
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
-from pknd.finding.search.presenting.item_passages import add_section_name
-from pknd.finding.search.presenting.plain_passages import passage_at
+from pknd.finding.search.passages.item_passages import add_section_name
+from pknd.finding.search.passages.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches

@@ -12,9 +12,10 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.scoring import relevance_to_score
+from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.peers.peer_query import PeerHit, build_answer_hit, query_of, seen_hash
-from pknd.finding.search.peers.recent_hits import HitSource, RecentHits, add_hit_sources
+from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network

@@ -24,7 +24,7 @@ from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
 from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.peers.peer_query import PeerHit
-from pknd.finding.search.presenting.results import QueryState
+from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile

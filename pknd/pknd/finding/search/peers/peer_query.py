@@ -19,7 +19,7 @@ from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
-from pknd.finding.search.presenting.sections import with_page_number, with_timestamp
+from pknd.finding.search.passages.sections import with_page_number, with_timestamp
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.own_circles import PUBLIC

@@ -6,36 +6,14 @@ from collections.abc import Mapping
 
 from cachetools import FIFOCache
 
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Profile, Record
-from pkn_protocol.values import value_class
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.peers.peer_query import AnswerPart
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import PeopleView
 
 MAX_RECENT_HITS = 2000
 """Maximum number of cached hits. They take a few MiB."""
-
-
-@value_class
-class HitSource:
-    """Public hit and the peer that supplied it.
-
-    `distance` is the steps of trust to that peer, and whether the peer only forwarded the hit.
-    """
-
-    record: Record
-    author_records: tuple[Record, ...]
-    supplier: AuthorId
-    device: DeviceId
-    distance: tuple[float, bool]
-    time: int
-
-    @property
-    def claimed_name(self) -> str | None:
-        return next(
-            (record.body.name for record in self.author_records if isinstance(record.body, Profile)), None
-        )
 
 
 class RecentHits(FIFOCache[Cid, HitSource]):

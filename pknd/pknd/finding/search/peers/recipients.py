@@ -12,7 +12,7 @@ from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import readers_of
 from pknd.finding.search.peers.waiting import QueryFanOut
-from pknd.finding.search.presenting.results import QueryState
+from pknd.finding.search.query_state import QueryState
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.audiences import circle_label, find_audience, person_label

@@ -13,8 +13,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
-from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, matching_passages
+from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
+from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.peer_query import build_answer_hit, query_of, trim_to_budget
 from pknd.network.channel.connection import Connection

@@ -1,1 +1,1 @@
-"""Results as users see them: groups, passages and hints."""
+"""Results as users see them: hits with their summaries and passages, and hints."""

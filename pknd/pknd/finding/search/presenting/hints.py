@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from pkn_protocol.control.query import Hit, QueryRequest
-from pkn_protocol.search.filters import TypedFilters
+from pkn_protocol.control.query import Hit
 from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages, wanted_text
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
@@ -64,14 +63,3 @@ def _count_visible_terms(terms: Sequence[Term], hit: Hit) -> int:
     marked = [passage[mark.start : mark.end] for passage, marks in passages for mark in marks]
     stems = set(whole_stems(" ".join((hit.title, hit.section, *hit.tags, *marked)), hit.lang or "en"))
     return sum(not stems.isdisjoint(term.stems) for term in terms)
-
-
-def filters_as_typed(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
-    """Return a query's filters by name, as typed. Several tags are joined with spaces."""
-    filters = {
-        "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),
-        "author": request.author or typed.author,
-        "kind": request.kind or typed.kind,
-        "since": typed.since,
-    }
-    return {name: str(value) for name, value in filters.items() if value}

@@ -129,8 +129,7 @@ def test_phrases_of_rendered_pages_are_found(tmp_path: Path) -> None:
         "{}&nbsp;",
     )
     texts = {
-        lang: (Path(__file__).parents[2] / f"search/notes/{lang}.txt").read_text("utf-8")
-        for lang in ("de", "zh")
+        lang: (Path(__file__).parents[1] / f"notes/{lang}.txt").read_text("utf-8") for lang in ("de", "zh")
     }
     for lang, text in (texts | {"en": " ".join(PAGES.keys()) + FILL}).items():
         words, gap = (

@@ -30,8 +30,8 @@ from pknd.finding.search.matching.exact_matches import (
     phrase_pattern,
 )
 from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
-from pknd.finding.search.presenting.plain_passages import TextPart, plain_passages
-from pknd.finding.search.presenting.sections import with_section
+from pknd.finding.search.passages.plain_passages import TextPart, plain_passages
+from pknd.finding.search.passages.sections import with_section
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord

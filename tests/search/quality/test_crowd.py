@@ -26,7 +26,7 @@ from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.social.people import set_opinion
-from tests.search.crowd import Size, Town
+from tests.search.quality.crowd import Size, Town
 from tests.support.people import NOW
 
 pytestmark = pytest.mark.slow

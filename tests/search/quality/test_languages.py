@@ -17,14 +17,14 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
-from pknd.finding.search.presenting.item_passages import select_passage
+from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from tests.support.people import NOW, Person
 
-NOTES = Path(__file__).parent / "notes"
+NOTES = Path(__file__).parents[1] / "notes"
 LANGUAGES = ("de", "fr", "es", "ru", "zh", "ja")
 ANNA = Person("anna")
 

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.presenting.plain_passages import TextPart, plain_passages
+from pknd.finding.search.passages.plain_passages import TextPart, plain_passages
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 

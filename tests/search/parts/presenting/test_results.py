@@ -11,7 +11,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.presenting.results import Presenter, QueryState
+from pknd.finding.search.presenting.results import Presenter
+from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord

@@ -18,7 +18,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_for_peers, statistics_of
 from pknd.finding.search.matching.texts import PartialText
-from pknd.finding.search.presenting.item_passages import select_passage
+from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter

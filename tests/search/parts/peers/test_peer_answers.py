@@ -18,7 +18,7 @@ from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_co
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import PeerHit
-from pknd.finding.search.presenting.results import QueryState
+from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile

@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
-from pknd.finding.search.presenting.sections import words_around
+from pknd.finding.search.passages.sections import words_around
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
