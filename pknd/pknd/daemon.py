@@ -1,4 +1,9 @@
-"""The daemon: opens its wings from the bottom up, runs their loops, and closes them."""
+"""The life of the daemon: open the wings from the bottom up, run their loops, and close them.
+
+A wing is a subsystem. Its `wiring.py` creates its services from those of the wings below.
+Sometimes a lower wing needs a callback or a service from a higher one. Imports do not show this,
+so the wiring marks each such place with a comment that begins with "Upward".
+"""
 
 from __future__ import annotations
 
@@ -10,7 +15,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
 )
-from pknd.base.tasks import STREAKS, run_with_restarts
+from pknd.base.tasks import STREAKS, Loop, run_with_restarts
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serve_control_api
 from pknd.faces.wiring import FacesWing
@@ -44,49 +49,87 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
 
 
 class Daemon:
-    """One run of the daemon. Each wing makes and connects its services in its `wiring.py`."""
+    """One run of the daemon. The wings above `storage` exist once `run` has opened them."""
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
         self.storage = StorageWing(env, config, home)
         self._stop_event = stop
 
     async def run(self) -> None:
-        """Run until stopped."""
-        STREAKS.set({})
-        storage = self.storage
-        env = self.storage.env
-        self.social = social = await open_social(storage)
-        self.network = network = await open_network(storage, social)
-        self.library = library = LibraryWing(storage, social, network)
-        self.finding = finding = FindingWing(storage, social, network, library)
-        self.transfer = transfer = TransferWing(storage, social, network, library, finding, self._site_url)
-        self.faces = faces = FacesWing(storage, social, network, library, finding, transfer, self.stop)
-        loops = network.loops | library.loops | finding.loops | storage.loops | transfer.loops | faces.loops
-        # Before the loops, so that those that wait for peers see the first dials.
-        await network.directory.load_saved_peers()
-        may_wait = (await storage.config.setting("listen")).source is SettingSource.FILE
-        await network.channel.start(storage.config.config.listen, finding.peer_handlers, may_wait=may_wait)
-        log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
+        """Open the wings, serve users and peers until `stop` is called, and close the wings."""
+        STREAKS.set({})  # All tasks of this daemon inherit the dictionary, and count their failures in it.
+        await self._open_wings()
+        await self._listen_for_peers()
         try:
-            async with asyncio.TaskGroup() as tasks, serve_control_api(storage.home, faces.services):
-                running = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
-                await faces.start()
-                env.store.start_damage_check()
-                log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
-                await self._stop_event.wait()
-                for task in running:
-                    task.cancel()
+            await self._serve_until_stopped()
         finally:
-            # Users and peers go first, so that nobody asks a part that is closed.
-            await faces.browser.stop()
-            await network.disconnect()
-            await finding.close()
-            await library.close()
-            await transfer.close()
-            await network.close()
+            await self._close_wings()
 
     def stop(self) -> None:
+        """Ask `run` to shut down. This does not wait for it."""
         self._stop_event.set()
 
-    async def _site_url(self) -> str:
+    async def _open_wings(self) -> None:
+        """Create each wing from the wings below it."""
+        storage = self.storage
+        self.social = await open_social(storage)
+        self.network = await open_network(storage, self.social)
+        self.library = LibraryWing(storage, self.social, self.network)
+        self.finding = FindingWing(storage, self.social, self.network, self.library)
+        # Upward: exported feeds are served by the web interface, which the faces wing creates next.
+        self.transfer = TransferWing(
+            storage, self.social, self.network, self.library, self.finding, start_site=self._start_site
+        )
+        # Upward: a user can stop the daemon through a face.
+        self.faces = FacesWing(
+            storage, self.social, self.network, self.library, self.finding, self.transfer, stop=self.stop
+        )
+
+    async def _listen_for_peers(self) -> None:
+        """Load the saved peers, and open the port for other machines."""
+        config = self.storage.config
+        network = self.network
+        # Before the loops, so that those that wait for peers see the first dials.
+        await network.directory.load_saved_peers()
+        listen_setting = await config.setting("listen")
+        may_wait = listen_setting.source is SettingSource.FILE
+        # Upward: peers' messages go to services of several wings, so the finding wing has the handlers.
+        await network.channel.start(config.config.listen, self.finding.peer_handlers, may_wait=may_wait)
+        log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
+
+    async def _serve_until_stopped(self) -> None:
+        """Run the control API, the background loops and the web interface."""
+        env = self.storage.env
+        loops = self._background_loops()
+        async with asyncio.TaskGroup() as tasks, serve_control_api(self.storage.home, self.faces.services):
+            running = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
+            await self.faces.start()
+            env.store.start_damage_check()
+            log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
+            await self._stop_event.wait()
+            for task in running:
+                task.cancel()
+
+    def _background_loops(self) -> dict[str, Loop]:
+        """Return the loops of all wings by name, in the order in which they start."""
+        return (
+            self.network.loops
+            | self.library.loops
+            | self.finding.loops
+            | self.storage.loops
+            | self.transfer.loops
+            | self.faces.loops
+        )
+
+    async def _close_wings(self) -> None:
+        # Users and peers go first, so that no request reaches a closed service.
+        await self.faces.browser.stop()
+        await self.network.disconnect()
+        await self.finding.close()
+        await self.library.close()
+        await self.transfer.close()
+        await self.network.close()
+
+    async def _start_site(self) -> str:
+        """Start the web interface if it is not running, and return its address."""
         return await self.faces.browser.base_address()

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
+from pknd.base.tasks import Loop
 from pknd.faces.mailboxes import MailboxApi
 from pknd.faces.notifications.service import Notifications
 from pknd.faces.review import SharingReview
@@ -36,42 +37,61 @@ class FacesWing:
         transfer: TransferWing,
         stop: Callable[[], None],
     ) -> None:
-        env = storage.env
-        config = storage.config
+        self._env = storage.env
+        self._config = storage.config
+        self._create_front_ends(social, network, finding)
+        # Upward: this service of the social wing is only a source of alerts, which this wing shows.
+        self.newer_releases = NewerReleases(self._env.store, self._config, social.people)
+        self.report = StatusReport(storage, social, network, library, finding)
+        self.services: Services = Services(
+            social=social,
+            network=network,
+            library=library,
+            finding=finding,
+            transfer=transfer,
+            status=self.report,
+            review=self.review,
+            notifications=self.notifications,
+            mailboxes=self.mailboxes,
+            newer_releases=self.newer_releases,
+            browser=self.browser,
+            phones=self.browser.phones,
+            stop=stop,
+            problems=lambda: self._env.store.problems,
+        )
+        self._add_alert_checks(social, network, library, finding, transfer)
+        self.loops: dict[str, Loop] = {"notifications": self.notifications.run, "alerts": self.report.run}
+
+    def _create_front_ends(self, social: SocialWing, network: NetworkWing, finding: FindingWing) -> None:
+        """Create the web interface, the review of sharing, the mailbox API and the notifications."""
+        env = self._env
         people = social.people
-        sync = network.sync
-        self._env = env
-        self._config = config
-        self.browser = WebInterface(env, config, lambda: self.services)
-        self.review = SharingReview(env, people, lambda: self.services, people.changed.notify)
-        self.mailboxes = MailboxApi(env.store, people, network.mailboxes, network.joins)
-        self.notifications = Notifications(
+        # `self.services` contains these two services, so they look it up later.
+        self.browser: WebInterface = WebInterface(env, self._config, services=lambda: self.services)
+        self.review: SharingReview = SharingReview(
+            env, people, services=lambda: self.services, on_resumed=people.changed.notify
+        )
+        self.mailboxes: MailboxApi = MailboxApi(env.store, people, network.mailboxes, network.joins)
+        self.notifications: Notifications = Notifications(
             env,
-            config,
+            self._config,
             people,
             finding.news,
-            is_catching_up=lambda: not sync.is_caught_up() or network.mailboxes.is_reading(),
+            is_catching_up=lambda: not network.sync.is_caught_up() or network.mailboxes.is_reading(),
             sign_in=self.browser.open,
         )
-        self.newer_releases = NewerReleases(env.store, config, people)
-        self.report = report = StatusReport(storage, social, network, library, finding)
-        self.loops = {"notifications": self.notifications.run, "alerts": report.run}
-        self.services: Services = Services(
-            social,
-            network,
-            library,
-            finding,
-            transfer,
-            report,
-            self.review,
-            self.notifications,
-            self.mailboxes,
-            self.newer_releases,
-            self.browser,
-            self.browser.phones,
-            stop,
-            lambda: env.store.problems,
-        )
+
+    def _add_alert_checks(
+        self,
+        social: SocialWing,
+        network: NetworkWing,
+        library: LibraryWing,
+        finding: FindingWing,
+        transfer: TransferWing,
+    ) -> None:
+        """Register the services' sources of alerts with the status report."""
+        env = self._env
+        report = self.report
         report.add_check(library.misread_items.status_alerts)
         report.add_check(library.misread_items.all_alerts, slow=True)
         report.add_check(library.items.old_versions.alerts, slow=True)
@@ -86,7 +106,7 @@ class FacesWing:
         report.add_check(self.review.alerts)
         report.add_check(self.browser.phones.alerts)
         report.add_check(social.settings.alerts)
-        report.add_check(sync.shares.alerts)
+        report.add_check(network.sync.shares.alerts)
         report.add_check(network.mirror.alerts)
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
@@ -97,9 +117,16 @@ class FacesWing:
 
     async def start(self) -> None:
         """Start the web interface if it was opened before, or if the settings or a feed need it."""
-        is_unset = (await self._config.setting("web")).source is SettingSource.DEFAULT
-        is_web_enabled = await self.browser.was_opened() if is_unset else self._config.config.web
-        if is_web_enabled or bool(await self._env.store.read(served_feeds)):
+        is_web_enabled = await self._is_web_enabled()
+        is_web_needed = is_web_enabled or bool(await self._env.store.read(served_feeds))
+        if is_web_needed:
             await self.browser.start()
         if is_web_enabled:
             await self.browser.phones.resume()
+
+    async def _is_web_enabled(self) -> bool:
+        """Return the setting `web`. If it is not set, tell whether the user has opened the web interface."""
+        setting = await self._config.setting("web")
+        if setting.source is SettingSource.DEFAULT:
+            return await self.browser.was_opened()
+        return self._config.config.web

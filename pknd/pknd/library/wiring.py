@@ -53,80 +53,121 @@ class LibraryWing:
     """Container of the library subsystem's services and background loops."""
 
     def __init__(self, storage: StorageWing, social: SocialWing, network: NetworkWing) -> None:
-        env = storage.env
-        config = storage.config
-        people = social.people
-        channel = network.channel
-        sync = network.sync
-        fetcher = network.fetcher
-        self._people = people
-        self.media = Media(env.store, MediaReader())
+        self._env = storage.env
+        self._config = storage.config
+        self._people = social.people
+        self._network = network
+        self._create_readers()
+        self._create_publisher()
+        self._create_organising()
+        # Upward: this service of the social wing publishes the user's name.
+        self.identity = Identity(self._env, storage.home.keys, self.publisher, self._people)
+        self._create_items()
+        self._create_editing()
+        self._create_audience_changes()
+        # Upward: a new name in the settings is published before the change is confirmed.
+        storage.config_changed.add(self._sync_profile_name)
+        self.loops = self._background_loops()
+
+    def _create_readers(self) -> None:
+        """Create the services that read media files and download web pages."""
+        self.media = Media(self._env.store, MediaReader())
         self.http = HttpClient(
             f"pkn/{VERSION}",
-            proxy=lambda: config.config.proxy,
-            intranet=lambda: config.config.intranet or (),
+            proxy=lambda: self._config.config.proxy,
+            intranet=lambda: self._config.config.intranet or (),
         )
         self.web_page_fetcher = WebPageFetcher(self.http, self.media.reader)
-        self.publisher = publisher = Publisher(
-            env,
-            config,
-            people,
+
+    def _create_publisher(self) -> None:
+        """Create the publisher, which signs and stores the user's records, and the relay of remarks."""
+        network = self._network
+        self.publisher = Publisher(
+            self._env,
+            self._config,
+            self._people,
             self.media.reader,
             announce=network.announce,
             check_room=network.retention.check_free_space,
         )
-        people.set_dependencies(self.publisher, online=channel.connected_authors)
-        self.remark_relay = RemarkRelay(env, people, network.announce)
-        self.holders = holders = partial(online_source_devices, channel, env.keys.device)
-        self.collections = Collections(env, publisher)
-        self.shelf = Shelf(env, publisher)
-        self.duplicates = DuplicateItems(env, publisher)
-        self.identity = Identity(env, storage.home.keys, publisher, people)
+        # Upward: `People` publishes vouches and announces keys, but the publisher itself needs `People`.
+        self._people.set_dependencies(self.publisher, online=network.channel.connected_authors)
+        self.remark_relay = RemarkRelay(self._env, self._people, network.announce)
+
+    def _create_organising(self) -> None:
+        """Create the services that list items and keep them in order: folders, favourites and duplicates."""
+        env = self._env
+        self.holders = partial(online_source_devices, self._network.channel, env.keys.device)
+        self.collections = Collections(env, self.publisher)
+        self.shelf = Shelf(env, self.publisher)
+        self.duplicates = DuplicateItems(env, self.publisher)
+
+    def _create_items(self) -> None:
+        """Create the services for items, the remarks on them, and the words in recordings and scans."""
+        env = self._env
+        clock_warning = self._network.clocks.warning
+        # Quotes need `items`, which needs the remarks. The lambda breaks this circle.
         quotes = QuoteService(
             lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS)
         )
-        self.remarks = remarks = RemarkService(env, people, publisher, quotes, network.clocks.warning)
-        self.items = items = Items(
+        self.remarks = RemarkService(env, self._people, self.publisher, quotes, clock_warning)
+        self.items: Items = Items(
             env,
-            config,
-            people,
-            publisher,
-            remarks,
-            fetcher,
+            self._config,
+            self._people,
+            self.publisher,
+            self.remarks,
+            self._network.fetcher,
             self.media,
             self.web_page_fetcher,
-            holders=holders,
-            clock_warning=network.clocks.warning,
+            holders=self.holders,
+            clock_warning=clock_warning,
         )
-        self.recognition = RecognitionService(env, config, publisher, items.contents)
-        self.corrections = Corrections(env.store, publisher)
-        self.templates = Templates(env, items, self.shelf)
-        self.editing = EditingService(env, config, people, publisher, items)
-        colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
-        self.live = LiveEditing(env, people, colleagues, publisher, items)
-        self.drafts = Drafts(env, publisher, items, self.live)
-        self.sign_offs = SignOffService(env, publisher, items.contents, network.clocks.warning)
-        self.audience_changer = AudienceChanger(env, publisher, items, items.deleting)
-        self.repeated_audience_changes = repeated_changes = RepeatedAudienceChanges(
-            env, self.audience_changer
-        )
-        self.trusted_notes = TrustedNotes(env, people, self.audience_changer)
-        self.misread_items = MisreadItemAlerts(env, people)
-        storage.config_changed.add(self._sync_profile_name)
-        self.loops: dict[str, Loop] = {
+        self.recognition = RecognitionService(env, self._config, self.publisher, self.items.contents)
+        self.corrections = Corrections(env.store, self.publisher)
+
+    def _create_editing(self) -> None:
+        """Create the services for work on pages: templates, edits, live editing, drafts and sign-offs."""
+        env = self._env
+        people = self._people
+        network = self._network
+        self.templates = Templates(env, self.items, self.shelf)
+        self.editing = EditingService(env, self._config, people, self.publisher, self.items)
+        reach_colleague = partial(reach_device, network.reach.meetings)
+        self._colleagues = Colleagues(env, people, network.channel, reach_colleague)
+        self.live = LiveEditing(env, people, self._colleagues, self.publisher, self.items)
+        self.drafts = Drafts(env, self.publisher, self.items, self.live)
+        self.sign_offs = SignOffService(env, self.publisher, self.items.contents, network.clocks.warning)
+
+    def _create_audience_changes(self) -> None:
+        """Create the services that give items other readers, or find items shared by mistake."""
+        env = self._env
+        self.audience_changer = AudienceChanger(env, self.publisher, self.items, self.items.deleting)
+        self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
+        self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
+        self.misread_items = MisreadItemAlerts(env, self._people)
+
+    def _background_loops(self) -> dict[str, Loop]:
+        """Create the services that only run in the background, and return all loops by name."""
+        env = self._env
+        network = self._network
+        publisher = self.publisher
+        join_publisher = JoinPublisher(env, publisher)
+        missed_notices = MissedNotices(env, publisher, self.items.erasing)
+        erased_work_saver = ErasedWorkSaver(env, publisher, self.items.retracting)
+        draft_sweeper = DraftSweeper(env, publisher, self.items, self.live, self.drafts)
+        return {
             "pass on": self.remark_relay.run,
-            "edits": partial(self.editing.suggestions.run, sync),
-            "audience changes": partial(repeated_changes.run, network.caught_up_with_devices),
+            "edits": partial(self.editing.suggestions.run, network.sync),
+            "audience changes": partial(self.repeated_audience_changes.run, network.caught_up_with_devices),
             "misread": self.misread_items.run,
             "web pages": partial(convert_web_pages, env, publisher),
-            "joins": partial(JoinPublisher(env, publisher).run, sync),
-            "missed notices": partial(
-                MissedNotices(env, publisher, items.erasing).run, sync.wait_until_caught_up
-            ),
-            "kept words": partial(ErasedWorkSaver(env, publisher, items.retracting).run, sync),
-            "drafts": DraftSweeper(env, publisher, items, self.live, self.drafts).run,
+            "joins": partial(join_publisher.run, network.sync),
+            "missed notices": partial(missed_notices.run, network.sync.wait_until_caught_up),
+            "kept words": partial(erased_work_saver.run, network.sync),
+            "drafts": draft_sweeper.run,
             "shared versions": self.live.run,
-            "writers": colleagues.run,
+            "writers": self._colleagues.run,
             "recognition": self.recognition.run,
             "unlinked files": partial(track_unlinked_files, env.store),
             "dropped parts": partial(retract_dropped_parts, env.store, publisher),
@@ -134,6 +175,7 @@ class LibraryWing:
         }
 
     async def close(self) -> None:
+        """Close the services that have work in progress, and end the child processes."""
         await self.live.close()
         await self.shelf.close()
         await self.remarks.quotes.close()

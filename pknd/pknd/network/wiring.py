@@ -1,4 +1,8 @@
-"""Wiring of the services that work with other machines, and their reactions to changes."""
+"""Wiring of the services that work with other machines, and their reactions to changes.
+
+`NetworkWing` has four parts, in this order: the steps that create the services, the methods for other
+wings, the wing's own loops, and its reactions to changes.
+"""
 
 from __future__ import annotations
 
@@ -80,6 +84,7 @@ async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     """Create the network wing and load its state. It does not listen yet."""
     network = NetworkWing(storage, social, await _create_channel(storage))
     await network.ban_list.load()
+    # Upward: sync watches the store's rows from now on, so that it can compare without reading them.
     await network.sync.start()
     await network.choose_neighbours()
     await network.mailboxes.load()
@@ -90,135 +95,211 @@ class NetworkWing:
     """Container of the services that work with other machines, and of their background loops."""
 
     def __init__(self, storage: StorageWing, social: SocialWing, channel: Network) -> None:
-        env = storage.env
-        config = storage.config
-        people = social.people
-        max_disk = storage.max_disk
-        self._env = env
-        self._config = config
+        self._env = storage.env
+        self._config = storage.config
         self._social = social
+        self._people = social.people
         self.channel = channel
         self._discard_count = 0
+        self._discovery_lock = asyncio.Lock()
         self.background_writes = Tasks(_log_write_failure)
         """Short writes that nobody waits for. The store finishes them before it closes."""
+        self._create_record_exchange(storage)
+        self._create_dialer()
+        self._create_peer_discovery()
+        self._create_content_services(storage)
+        self._create_record_writers()
+        self._create_inviting()
+        self._create_hidden_mode()
+        self._remember_settings()
+        self._create_joining()
+        self._create_mailboxes(storage)
+        self._create_social_services()
+        self.deliveries = Deliveries(self._env.store, self._people, channel, self.receipts, self.mailboxes)
+        self._add_listeners(storage)
+        self.loops = self._background_loops()
+
+    def _create_record_exchange(self, storage: StorageWing) -> None:
+        """Create the services that talk to connected peers about records, blocks and team changes."""
+        env = self._env
+        people = self._people
         self.ban_list = BanList(env, self.background_writes.begin)
-        self.clocks = ClockMonitor(env, people, channel)
-        self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
-        self.leads = LeadKeeper(env, people, sync)
-        self.changes = changes = ChangeExchange(env, people, channel)
-        self.blocks = BlockProvider(env, sync.may_see)
-        self.receipts = Receipts(env, people, sync.may_see)
+        self.clocks = ClockMonitor(env, people, self.channel)
+        self.sync = Sync(env, people, self.channel, max_disk=storage.max_disk)
+        self.leads = LeadKeeper(env, people, self.sync)
+        self.changes = ChangeExchange(env, people, self.channel)
+        self.blocks = BlockProvider(env, self.sync.may_see)
+        self.receipts = Receipts(env, people, self.sync.may_see)
+
+    def _create_dialer(self) -> None:
+        """Create the services that make connections: the router's port for incoming ones, and the dialer."""
+        env = self._env
         self.port_mapper = PortMapper(
-            config,
+            self._config,
             env.store.changes,
-            lambda: channel.port,
-            env.random_bytes,
-            partial(expects_others, env, people),
+            port=lambda: self.channel.port,
+            random_bytes=env.random_bytes,
+            is_needed=partial(expects_others, env, self._people),
         )
-        self.candidates = candidates = NeighbourCandidates(
-            people, sync, channel, lambda: changes.uninformed_members
+        self.candidates = NeighbourCandidates(
+            self._people, self.sync, self.channel, lambda: self.changes.uninformed_members
         )
-        self.dialer = dialer = Dialer(
+        # The two lambdas use services that are created later, because those need the dialer.
+        self.dialer = Dialer(
             env.keys.device,
-            channel,
+            self.channel,
             clock=env.monotonic,
             random=env.random,
-            known_devices=candidates.devices,
-            describe=candidates.describe,
-            is_excluded=lambda key: self._hiding.is_shut_out(candidates.author_of(key)),
+            known_devices=self.candidates.devices,
+            describe=self.candidates.describe,
+            is_excluded=lambda key: self._hiding.is_shut_out(self.candidates.author_of(key)),
             wall_clock=env.now,
             on_wrong_device=lambda *found: self.background_writes.begin(
                 self.directory.reassign_address(*found)
             ),
         )
+
+    def _create_peer_discovery(self) -> None:
+        """Create the services that find peers: by mDNS, through friends, and at remembered addresses."""
+        env = self._env
+        config = self._config
+        people = self._people
+        channel = self.channel
         self.discovery = LocalDiscovery(
             env.keys.device,
             random_bytes=env.random_bytes,
-            on_found=dialer.on_announcement,
-            on_lost=dialer.forget_instance,
+            on_found=self.dialer.on_announcement,
+            on_lost=self.dialer.forget_instance,
         )
         channel.is_lan_denied = self.discovery.probe_denial
-        self._discovery_timer = discovery_timer = DiscoveryTimer(env.monotonic)
-        self.reach = reach = Reach(env, config, people, channel, dialer, candidates, self.port_mapper)
+        self._discovery_timer = DiscoveryTimer(env.monotonic)
+        self.reach = Reach(env, config, people, channel, self.dialer, self.candidates, self.port_mapper)
+        reachability = ReachReporter(config, people, channel, self.reach, self.port_mapper, self.discovery)
         self.directory: PeerDirectory = PeerDirectory(
             env,
             config,
             people,
-            sync,
+            self.sync,
             channel,
-            dialer,
+            self.dialer,
             self.discovery,
-            candidates,
-            discovery_timer,
-            reachability=ReachReporter(config, people, channel, reach, self.port_mapper, self.discovery),
-            meeting_problem=reach.meetings.last_problem,
+            self.candidates,
+            self._discovery_timer,
+            reachability=reachability,
+            meeting_problem=self.reach.meetings.last_problem,
         )
-        self.introducers = Introducers(channel, reach, self.directory.remember_manual_peer)
+        self.introducers = Introducers(channel, self.reach, self.directory.remember_manual_peer)
+
+    def _create_content_services(self, storage: StorageWing) -> None:
+        """Create the services that fetch the contents of items, and limit the disk space that they take."""
+        env = self._env
+        people = self._people
         self.retention = Retention(
             env,
             people,
-            online_authors=channel.connected_authors,
-            max_disk=max_disk,
+            online_authors=self.channel.connected_authors,
+            max_disk=storage.max_disk,
             clock_offset=self.clocks.offset_ms,
         )
-        self.fetcher = fetcher = Fetcher(
+        self.fetcher = Fetcher(
             env,
             people,
-            channel,
+            self.channel,
             self.retention,
-            caught_up=sync.wait_until_caught_up,
-            reach_holder=partial(reach_holder, reach.meetings),
+            caught_up=self.sync.wait_until_caught_up,
+            reach_holder=partial(reach_holder, self.reach.meetings),
         )
-        self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
-        self.redating = DateRepairer(env, people, self.clocks, sync)
-        self.recovery_writer = RecoveryWriter(env, sync.announce)
-        self.invitations = invitation_desk = InvitationService(
+        self.mirror = ContentMirror(
+            env, self._config, people, self.channel, self.fetcher, self.retention, self.sync.announce
+        )
+
+    def _create_record_writers(self) -> None:
+        """Create the services that write records of the user in the background."""
+        self.redating = DateRepairer(self._env, self._people, self.clocks, self.sync)
+        # Upward: this service of the social wing announces its records to peers.
+        self.recovery_writer = RecoveryWriter(self._env, self.sync.announce)
+
+    def _create_inviting(self) -> None:
+        """Create the services that invite and admit people, and further machines of the user."""
+        env = self._env
+        people = self._people
+        self.invitations = InvitationService(
             env,
             people,
-            lambda: own_addresses(config.config.listen.host, channel.port),
-            self.introducers,
-            self.port_mapper,
-            self._exchange_changes,
-            discovery_timer,
+            addresses=lambda: own_addresses(self._config.config.listen.host, self.channel.port),
+            introducers=self.introducers,
+            port_mapper=self.port_mapper,
+            compare_circle=self._exchange_changes,
+            discovery_timer=self._discovery_timer,
         )
-        self.exchange = StateExchange(env, config, self._on_own_state_changed)
+        self.exchange = StateExchange(env, self._config, self._on_own_state_changed)
         self.caught_up_with_devices = partial(
-            caught_up_with_devices, env, channel, dialer, sync, self.exchange
+            caught_up_with_devices, env, self.channel, self.dialer, self.sync, self.exchange
         )
         self.device_invitations = DeviceInvitations(
-            env, invitation_desk, self.exchange, people.on_circles_changed
+            env, self.invitations, self.exchange, on_admitted=people.on_circles_changed
         )
         self.host = InvitationHost(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
         )
-        self._hiding: HiddenModeGate = HiddenModeGate(env, config, people, self.host, changes, reach.memory)
-        self._neighbours = people.view.neighbours
-        self._was_hidden, channel.gate = config.config.hidden, self._hiding
-        self._last_reach_setting = config.config.reach
-        self._uses_mdns = config.config.mdns
-        self._discovery_lock = asyncio.Lock()
+
+    def _create_hidden_mode(self) -> None:
+        """Give the channel the gate that shuts out strangers while the setting `hidden` is on."""
+        self._hiding: HiddenModeGate = HiddenModeGate(
+            self._env, self._config, self._people, self.host, self.changes, self.reach.memory
+        )
+        self._neighbours = self._people.view.neighbours
+        self.channel.gate = self._hiding
+
+    def _remember_settings(self) -> None:
+        """Keep the settings as they are at the start, so that the reactions can tell what has changed."""
+        settings = self._config.config
+        self._was_hidden = settings.hidden
+        self._last_reach_setting = settings.reach
+        self._uses_mdns = settings.mdns
+
+    def _create_joining(self) -> None:
+        """Create the services that accept other people's invitations, and ask to leave or rejoin circles."""
+        env = self._env
+        people = self._people
         acceptances = {Kind.PERSON: PersonAcceptance(people)}
         self.joining = Joiner(
-            env, people, channel, self.introducers, changes, acceptances, self.directory, discovery_timer
+            env,
+            people,
+            self.channel,
+            self.introducers,
+            self.changes,
+            acceptances,
+            self.directory,
+            self._discovery_timer,
         )
-        self.seats = MembershipRequests(env, channel)
+        self.seats = MembershipRequests(env, self.channel)
         self.joins = JoinService(env, people, self.joining)
-        self.mailboxes = Mailboxes(
-            MailboxDependencies(
-                env,
-                storage.home.keys,
-                lambda: config.config,
-                people,
-                sync,
-                changes,
-                self.joins,
-                self.joining,
-                fetcher,
-                self.mirror,
-                self.retention,
-                self.clocks,
-            )
+
+    def _create_mailboxes(self, storage: StorageWing) -> None:
+        """Create the facade of the teams' mailboxes. It loads their code only when a mailbox is used."""
+        dependencies = MailboxDependencies(
+            env=self._env,
+            keys_folder=storage.home.keys,
+            config=lambda: self._config.config,
+            people=self._people,
+            sync=self.sync,
+            changes=self.changes,
+            join_service=self.joins,
+            joiner=self.joining,
+            fetcher=self.fetcher,
+            mirror=self.mirror,
+            retention=self.retention,
+            clocks=self.clocks,
         )
+        self.mailboxes = Mailboxes(dependencies)
+
+    def _create_social_services(self) -> None:
+        """Create the services of the social wing that need other machines."""
+        env = self._env
+        people = self._people
+        social = self._social
+        # Upward: a change of a circle is exchanged with its members and its mailbox.
         social.circles = CircleService(
             env,
             people,
@@ -228,14 +309,21 @@ class NetworkWing:
             ingest_unread=self.mailboxes.ingest_unread,
             clock_warnings=self.clocks.refusal_warnings,
         )
-        self.devices = Devices(env, channel.is_connected)
-        self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
-        self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes)
-        sync.received.add(self._on_records_received)
-        people.changed.add(self._on_people_changed)
+        # Upward: the list of devices shows which are connected, and a removal is sent to peers.
+        self.devices = Devices(env, self.channel.is_connected)
+        self.device_removal = DeviceRemoval(env, people, self.devices, self.sync, self.changes)
+        # Upward: the role commands need the circle commands above.
         social.roles = RoleCommands(env, people, social.circles)
+
+    def _add_listeners(self, storage: StorageWing) -> None:
+        self.sync.received.add(self._on_records_received)
+        # Upward: trust decides whom this machine dials, admits and syncs with.
+        self._people.changed.add(self._on_people_changed)
+        # Upward: hidden mode, reach and disk limits apply before a changed setting is confirmed.
         storage.config_changed.add(self._on_config_changed)
-        self.loops: dict[str, Loop] = {
+
+    def _background_loops(self) -> dict[str, Loop]:
+        return {
             "sync": self.sync.run,
             "leads": self.leads.run,
             "remember": self.recovery_writer.run,
@@ -245,12 +333,12 @@ class NetworkWing:
             "reach": self.reach.run,
             "mirror": self.mirror.run,
             "join": self.joining.run,
-            "changes": changes.run,
+            "changes": self.changes.run,
             "mailboxes": self.mailboxes.run,
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "redate": self.redating.run,
-            "lookout": partial(discovery_timer.run, self._search_for_peers, self._expects_guests),
+            "lookout": partial(self._discovery_timer.run, self._search_for_peers, self._expects_guests),
             "listen": self._listen_when_possible,
             "watch": self._watch_network,
             "maintain": self._run_maintenance,
@@ -258,6 +346,7 @@ class NetworkWing:
         }
 
     async def disconnect(self) -> None:
+        """Stop all traffic with peers and mailboxes. Call this before the higher wings close."""
         await self.mailboxes.stop()
         await self.discovery.stop()
         await self.channel.stop()
@@ -266,6 +355,7 @@ class NetworkWing:
         await self.changes.stop()
 
     async def close(self) -> None:
+        """Stop fetching and serving blocks. Call this after the higher wings have closed."""
         try:
             await self.fetcher.stop()
         finally:
@@ -276,9 +366,8 @@ class NetworkWing:
         self.sync.announce(records)
         self.recovery_writer.on_published(records)
         if self._env.store.pause.is_active:
-            self.background_writes.begin(
-                self._social.people.release_keys([record for record in records if record.kind != "grant"])
-            )
+            records_without_grants = [record for record in records if record.kind != "grant"]
+            self.background_writes.begin(self._people.release_keys(records_without_grants))
 
     def count_discarded_object(self) -> None:
         """Count an ended connection or mDNS engine, and release free memory after every few."""
@@ -297,7 +386,7 @@ class NetworkWing:
     async def choose_neighbours(self) -> None:
         """Tell the dialer which people's machines to connect to."""
         await self.changes.update_disputes()
-        self.dialer.on_people_changed(self._social.people.view.neighbours | self.changes.uninformed_members)
+        self.dialer.on_people_changed(self._people.view.neighbours | self.changes.uninformed_members)
 
     async def _exchange_changes(self, circle: str) -> set[AuthorId]:
         """Exchange a circle's changes with peers and its mailbox.
@@ -320,10 +409,14 @@ class NetworkWing:
 
     async def _expects_guests(self) -> bool:
         """Tell whether the user is joining or inviting someone. An inviter can only search by mDNS."""
-        is_joining = bool(self.joining.open_attempts())
-        return is_joining or (self._uses_mdns and await self._hiding.expects_guests())
+        if self.joining.open_attempts():
+            return True
+        if not self._uses_mdns:
+            return False
+        return await self._hiding.expects_guests()
 
     async def _listen_when_possible(self) -> None:
+        """Retry the address in the settings until a network adapter has it."""
         while address := self.channel.pending_address:
             await asyncio.sleep(POLL_SECONDS)
             with suppress(AddressUnavailable):
@@ -342,12 +435,13 @@ class NetworkWing:
         await watch.run()
 
     async def _on_network_changed(self, reason: str) -> None:
+        """Check the connections, and look for peers again by every means."""
         log.event("network.changed", reason=reason)
         self.count_discarded_object()
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
             self.sync.reconnect()
-            await self._social.people.on_circles_changed(())
+            await self._people.on_circles_changed(())
         # Connections may have died silently. A peer that does not answer is dialled again.
         self.channel.check_connections()
         self.port_mapper.refresh()
@@ -377,7 +471,7 @@ class NetworkWing:
         Such a machine dials strangers only at the user's wish.
         """
         previous_neighbours = self._neighbours
-        self._neighbours = self._social.people.view.neighbours
+        self._neighbours = self._people.view.neighbours
         for connection in list(self.channel.connections.values()):
             is_exempt = connection.peer.agent.startswith(GUEST_AGENT) or connection.outbound
             may_close = include_dialled or not is_exempt or connection.peer.author in previous_neighbours
@@ -386,10 +480,12 @@ class NetworkWing:
 
     async def _on_records_received(self, result: IngestResult, _: object) -> None:
         self.fetcher.on_records_received(result.added)
-        if await self._social.recovery.on_records_received(result.added):
-            await self._social.people.changed.notify()
+        has_recovered = await self._social.recovery.on_records_received(result.added)
+        if has_recovered:
+            await self._people.changed.notify()
 
     async def _on_people_changed(self) -> None:
+        """Adjust the connections and the sync to a change of trust or membership."""
         await self.sync.on_people_changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
@@ -402,12 +498,13 @@ class NetworkWing:
     async def _on_own_state_changed(self, topics: set[str]) -> None:
         """Pass on a change of the state that the user's devices share."""
         if topics != {ADDRESS}:
-            await self._social.people.refresh()
-            await self._social.people.changed.notify()
+            await self._people.refresh()
+            await self._people.changed.notify()
         if ADDRESS in topics:
             await self.directory.load_saved_peers()
 
     async def _on_config_changed(self, config: Config) -> None:
+        """Apply the settings for hidden mode, reach and disk space."""
         if config.hidden != self._was_hidden:
             self._was_hidden = config.hidden
             await self._disconnect_strangers(include_dialled=True)
@@ -432,7 +529,9 @@ async def _create_channel(storage: StorageWing) -> Network:
     """Create the `Network`, which presents this device's record to peers."""
     env = storage.env
     cid = await env.store.read(lambda db: device_record_id(db, env.keys.device))
-    stored = None if cid is None else await env.store.read(lambda db: get_record(db, cid))
+    stored = None
+    if cid is not None:
+        stored = await env.store.read(lambda db: get_record(db, cid))
     if stored is None:
         raise RuntimeError("the device's own record is not in the store")
     return Network(

@@ -36,15 +36,15 @@ class SocialWing:
     circles: CircleService
     """The circle commands. The network wing creates them, because they talk to peers."""
     roles: RoleCommands
+    """The role commands. The network wing creates them too, because they need `circles`."""
 
     def __init__(self, storage: StorageWing) -> None:
         env = storage.env
         config = storage.config
-        self.people = people = People(
-            env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads
-        )
-        self.recovery = Recovery(env, storage.home.keys, people)
-        self.settings = UserSettings(config, people)
+        self.people = People(env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads)
+        self.recovery = Recovery(env, storage.home.keys, self.people)
+        self.settings = UserSettings(config, self.people)
+        # Upward: the defaults of two settings depend on the user's profile and trust.
         config.computed_default = self._computed_default
 
     def _computed_default(self, key: str) -> str | None:
@@ -52,4 +52,6 @@ class SocialWing:
         view = self.people.view
         if key == "give_leads":
             return "true" if view.leads_by_default else "false"
-        return view.names.get(view.me) if key == "name" else None
+        if key == "name":
+            return view.names.get(view.me)
+        return None

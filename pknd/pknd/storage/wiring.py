@@ -26,6 +26,7 @@ class StorageWing:
         self.config = config
         self.home = home
         self.backups = NightlyBackups(env, config)
+        # Upward: the network, library and finding wings add their reactions to these listeners.
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""
         config.on_change = self.config_changed.notify
@@ -36,9 +37,15 @@ class StorageWing:
         return self.config.config.disk_limit(self.env.home)
 
     async def disk_alerts(self) -> list[Alert]:
-        free = (await asyncio.to_thread(shutil.disk_usage, self.env.home)).free
-        text = f"only {size(free)} are free in {self.env.home}; on a full disk nothing is saved or received"
-        alerts = [Alert("disk", text, "delete something on this volume")] if free < MIN_FREE_BYTES else []
-        if warning := await asyncio.to_thread(network_drive_warning, self.env.home):
+        """Return alerts if the home's disk is nearly full, or is a network drive."""
+        folder = self.env.home
+        alerts = []
+        usage = await asyncio.to_thread(shutil.disk_usage, folder)
+        if usage.free < MIN_FREE_BYTES:
+            free = size(usage.free)
+            text = f"only {free} are free in {folder}; on a full disk nothing is saved or received"
+            alerts.append(Alert("disk", text, "delete something on this volume"))
+        warning = await asyncio.to_thread(network_drive_warning, folder)
+        if warning:
             alerts.append(Alert("network-drive", warning, MOVE_HOME_HINT))
         return alerts

@@ -29,7 +29,10 @@ from pknd.transfer.work import LongOperations
 
 
 class TransferWing:
-    """Services and background loops for imports, exports, followed folders and feeds."""
+    """Services and background loops for imports, exports, followed folders and feeds.
+
+    `start_site` starts the web interface, which serves the user's own feeds, and returns its address.
+    """
 
     def __init__(
         self,
@@ -40,39 +43,50 @@ class TransferWing:
         finding: FindingWing,
         start_site: Callable[[], Awaitable[str]],
     ) -> None:
-        env = storage.env
-        config = storage.config
-        people = social.people
-        publisher = library.publisher
-        self.feed_reader = FeedReader()
-        self.refresher = refresher = FeedRefresher(
-            env, config, publisher, library.http, self.feed_reader, is_online=has_network
-        )
-        self.feeds = FeedService(
-            env,
-            refresher,
-            self.feed_reader,
-            library.items.deleting,
-            EnclosureDownloader(env, publisher, library.http),
-            finding.news,
-        )
-        importer = Importer(env, publisher, config)
-        self.folders = FollowedFolderService(env, importer, config)
-        bundles = BundleImport(
-            env,
-            people,
-            ingest=network.sync.ingest_bundle,
-            has_room=network.retention.has_room,
-        )
-        self.work = LongOperations(
-            env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher)
-        )
-        self.exports = ExportService(env, people, library.items.contents)
-        self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, finding.queries), start_site)
+        self._env = storage.env
+        self._config = storage.config
+        self._people = social.people
+        self._create_feeds(library, finding)
+        self._create_imports(network, library)
+        self._create_exports(library, finding, start_site)
         self.loops: dict[str, Loop] = {
-            "feeds": partial(refresher.run, network.caught_up_with_devices),
+            "feeds": partial(self.refresher.run, network.caught_up_with_devices),
             "folders": self.folders.run,
         }
 
+    def _create_feeds(self, library: LibraryWing, finding: FindingWing) -> None:
+        """Create the services for the feeds that the user follows."""
+        env = self._env
+        self.feed_reader = FeedReader()
+        self.refresher: FeedRefresher = FeedRefresher(
+            env, self._config, library.publisher, library.http, self.feed_reader, is_online=has_network
+        )
+        downloader = EnclosureDownloader(env, library.publisher, library.http)
+        self.feeds = FeedService(
+            env, self.refresher, self.feed_reader, library.items.deleting, downloader, finding.news
+        )
+
+    def _create_imports(self, network: NetworkWing, library: LibraryWing) -> None:
+        """Create the services that import files, followed folders, bundles and uploads."""
+        env = self._env
+        importer = Importer(env, library.publisher, self._config)
+        self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
+        bundles = BundleImport(
+            env, self._people, ingest=network.sync.ingest_bundle, has_room=network.retention.has_room
+        )
+        verifier = Verifier(env)
+        uploads = UploadFolders(env, library.publisher)
+        self.work = LongOperations(env, importer, verifier, self.feeds, bundles, uploads)
+
+    def _create_exports(
+        self, library: LibraryWing, finding: FindingWing, start_site: Callable[[], Awaitable[str]]
+    ) -> None:
+        """Create the services that export items as files and as feeds."""
+        env = self._env
+        self.exports = ExportService(env, self._people, library.items.contents)
+        feed_writer = FeedWriter(env, self._people, library.items, finding.queries)
+        self.own_feeds = OwnFeeds(env, feed_writer, start_site)
+
     async def close(self) -> None:
+        """End the child process that parses feeds."""
         await asyncio.to_thread(self.feed_reader.close)
