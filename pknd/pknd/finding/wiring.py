@@ -43,81 +43,145 @@ class FindingWing:
     def __init__(
         self, storage: StorageWing, social: SocialWing, network: NetworkWing, library: LibraryWing
     ) -> None:
-        env = storage.env
-        config = storage.config
-        people = social.people
-        channel = network.channel
-        sync = network.sync
-        fetcher = network.fetcher
-        publisher = library.publisher
-        items = library.items
-        remarks = library.remarks
-        holders = library.holders
+        self._env = storage.env
+        self._config = storage.config
+        self._people = social.people
         self._network = network
+        self._library = library
         # Indexing a long document takes seconds. It has its own reader, so that no other file waits.
         self.index_media_reader = MediaReader()
-        self.copies = copies = Copies(env, people, channel, sync, fetcher)
-        fetcher.fetch_via_friend = copies.fetch_via_go_between
-        go_between = GoBetween(env, people, sync, fetcher, copies, network.reach.introducer.pipes.try_charge)
+        self._create_copies()
+        self._create_responder()
+        self._create_search()
+        self._create_news_sources()
+        self._create_questions(social)
+        self._create_news_feed()
+        self._complete_lower_wings(storage)
+        self.loops = self._background_loops()
+
+    def _create_copies(self) -> None:
+        """Create the services that fetch distant public items, for the user and for friends."""
+        env = self._env
+        network = self._network
+        self.copies = Copies(env, self._people, network.channel, network.sync, network.fetcher)
+        # Upward: a friend can fetch a public item's content from machines that this one cannot reach.
+        network.fetcher.fetch_via_friend = self.copies.fetch_via_go_between
+        charge_bytes = network.reach.introducer.pipes.try_charge
+        self._go_between = GoBetween(
+            env, self._people, network.sync, network.fetcher, self.copies, charge_bytes
+        )
+
+    def _create_responder(self) -> None:
+        """Create the services that answer and forward the queries of peers."""
+        env = self._env
+        people = self._people
+        network = self._network
         self._unresponsive = UnresponsivePeers()
-        forwarder = Forwarder(env, people, channel, sync, self._unresponsive, go_between.forwarded_hits)
-        matchers = MatcherFactory(lambda: fetcher.withheld.demoted_records)
-        responder = Responder(env, people, forwarder, sync, matchers)
-        self.meaning = meaning = MeaningSearch(env.store, config, network.retention.has_room)
-        self.model_offers = ModelOffers(env.store, meaning)
+        forwarder = Forwarder(
+            env, people, network.channel, network.sync, self._unresponsive, self._go_between.forwarded_hits
+        )
+        self._matchers = MatcherFactory(lambda: network.fetcher.withheld.demoted_records)
+        self._responder = Responder(env, people, forwarder, network.sync, self._matchers)
+
+    def _create_search(self) -> None:
+        """Create the services for the user's own searches: by words, by meaning, and for experts."""
+        env = self._env
+        network = self._network
+        holders = self._library.holders
+        recent_hits = self.copies.recent_hits
+        self.meaning = MeaningSearch(env.store, self._config, network.retention.has_room)
+        self.model_offers = ModelOffers(env.store, self.meaning)
         self.queries = Queries(
             env,
-            config,
-            people,
-            channel,
-            sync,
-            fetcher,
+            self._config,
+            self._people,
+            network.channel,
+            network.sync,
+            network.fetcher,
             holders,
-            meaning,
+            self.meaning,
             self._unresponsive,
-            copies.recent_hits,
-            matchers,
+            recent_hits,
+            self._matchers,
         )
-        self.expert_search = expert_search = ExpertSearch(
-            env, config, people, holders, meaning, copies.recent_hits, matchers
+        self.expert_search = ExpertSearch(
+            env, self._config, self._people, holders, self.meaning, recent_hits, self._matchers
         )
-        news_collector = NewsCollector(env, people, holders, expert_search.may_know, matchers)
-        rechecker = QuestionRechecker(env, people, meaning, news_collector, expert_search.may_know)
+
+    def _create_news_sources(self) -> None:
+        """Create the services that find news in new records, recent questions and watched pages."""
+        env = self._env
+        people = self._people
+        may_know = self.expert_search.may_know
+        self._news_collector = NewsCollector(env, people, self._library.holders, may_know, self._matchers)
+        self._rechecker = QuestionRechecker(env, people, self.meaning, self._news_collector, may_know)
         self.watch_list = WatchList(env, people)
-        self.referrals = Referrals(env, publisher, remarks, items.contents, expert_search)
+
+    def _create_questions(self, social: SocialWing) -> None:
+        """Create the services that list, forward and answer questions, and introduce people."""
+        env = self._env
+        network = self._network
+        publisher = self._library.publisher
+        items = self._library.items
+        remarks = self._library.remarks
+        self.referrals = Referrals(env, publisher, remarks, items.contents, self.expert_search)
         enclosures = Enclosures(env, publisher, items.contents)
-        self.note_answers = NoteAnswers(env, people, items, remarks, enclosures, channel.connected_authors)
+        self.note_answers = NoteAnswers(
+            env, self._people, items, remarks, enclosures, network.channel.connected_authors
+        )
         self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)
         self.questions = QuestionList(env, publisher, remarks, self.referrals.describe_passing)
         self.relay = Relay(env, publisher, enclosures)
         self.introductions = Introductions(env, social, network, remarks, self.note_answers, enclosures)
+
+    def _create_news_feed(self) -> None:
+        """Create the user's list of news. It follows the questions, because it shows their forwarding."""
         self.news = NewsFeed(
-            env,
-            people,
-            news_collector,
-            holders,
-            library.sign_offs.inbox_requests,
-            self.referrals.describe_passing,
-            lambda: copies.recent_hits.claimed_names,
+            self._env,
+            self._people,
+            self._news_collector,
+            self._library.holders,
+            load_read_requests=self._library.sign_offs.inbox_requests,
+            describe_passing=self.referrals.describe_passing,
+            result_names=lambda: self.copies.recent_hits.claimed_names,
         )
+
+    def _complete_lower_wings(self, storage: StorageWing) -> None:
+        """Give the lower wings the handlers and callbacks that need this wing's services."""
+        # Upward: the network's dispatcher needs the services for peers' queries, fetches and live edits.
         self.peer_handlers = PeerHandlers(
-            env, people, network, responder.answer, go_between.answer_fetch, library.live
+            self._env,
+            self._people,
+            self._network,
+            answer_query=self._responder.answer,
+            serve_records=self._go_between.answer_fetch,
+            live=self._library.live,
         )
-        sync.received.add(self._fetch_shared_items)
-        items.wire(related=expert_search.find_similar_items, passing=self.referrals.describe_passing)
-        storage.config_changed.add(meaning.on_config_changed)
-        self.loops: dict[str, Loop] = {
+        # Upward: a received share may point to an item that only a copy can bring here.
+        self._network.sync.received.add(self._fetch_shared_items)
+        # Upward: an item's details list similar items, and say how a question was forwarded.
+        self._library.items.wire(
+            related=self.expert_search.find_similar_items, passing=self.referrals.describe_passing
+        )
+        # Upward: search by meaning follows its setting before the change is confirmed.
+        storage.config_changed.add(self.meaning.on_config_changed)
+
+    def _background_loops(self) -> dict[str, Loop]:
+        """Create the indexer of texts, which only runs in the background, and return all loops by name."""
+        text_indexer = TextIndexer(self._env, self.index_media_reader, on_false_sketch=self._people.refresh)
+        return {
             "referrals": self.relay.run,
             "introductions": self.introductions.run,
-            "texts": TextIndexer(env, self.index_media_reader, on_false_sketch=people.refresh).run,
-            "copies": copies.run,
-            "meaning": meaning.run,
-            "news": news_collector.run,
-            "second look": rechecker.run,
+            "texts": text_indexer.run,
+            "copies": self.copies.run,
+            "meaning": self.meaning.run,
+            "news": self._news_collector.run,
+            "second look": self._rechecker.run,
             "watching": self.watch_list.run,
         }
 
     async def close(self) -> None:
+        """Cancel the open requests to unresponsive peers, and end the indexer's child process."""
         await self._unresponsive.requests.stop()
         await asyncio.to_thread(self.index_media_reader.close)
 

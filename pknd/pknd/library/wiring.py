@@ -72,6 +72,7 @@ class LibraryWing:
     def _create_readers(self) -> None:
         """Create the services that read media files and download web pages."""
         self.media = Media(self._env.store, MediaReader())
+        # Upward: the client lies below the settings, so it reads them through callbacks.
         self.http = HttpClient(
             f"pkn/{VERSION}",
             proxy=lambda: self._config.config.proxy,

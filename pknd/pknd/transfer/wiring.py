@@ -74,6 +74,7 @@ class TransferWing:
         bundles = BundleImport(
             env, self._people, ingest=network.sync.ingest_bundle, has_room=network.retention.has_room
         )
+        # Upward: this service of the library wing is only used as a long operation.
         verifier = Verifier(env)
         uploads = UploadFolders(env, library.publisher)
         self.work = LongOperations(env, importer, verifier, self.feeds, bundles, uploads)
