@@ -29,6 +29,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
+from pknd.library.publishing.storing import store_versions
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from tests.support.authoring import seen
 from tests.support.forging import publish_unplanned
@@ -263,7 +264,7 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
         gate: Any = SimpleNamespace(
             seal=lambda record: gates[record.author].seal(record), store_hidden=lambda *_: None
         )
-        publisher._store_versions(db, gate, some)
+        store_versions(db, anna.env, gate, some, near=publisher.people.trust_network)
         sent[:] = [record for one in gates.values() for record in one.to_announce]
 
     sent = list[Record]()

@@ -1,6 +1,9 @@
 """The gate: the single write path by which the user's records enter the store.
 
 It reads roles and keys inside the storing transaction, so no record gets a key that was retired before.
+
+The file has `UnsignedRecord` and the functions that draft and sign one, then `Gate`, then two checks for
+before and after a write.
 """
 
 from __future__ import annotations
@@ -8,7 +11,6 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import field, replace
-from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
@@ -85,12 +87,12 @@ def retraction_draft(
     extra: dict[str, Value] | None = None,
     in_transaction: TransactionStep | None = None,
 ) -> UnsignedRecord:
+    """Draft the record that deletes an item. Its former readers get that record too."""
     return UnsignedRecord(
         "retraction",
         audience,
         item,
-        (),
-        extra,
+        extra=extra,
         body=Retraction(),
         use_older_keys=True,
         in_transaction=in_transaction,
@@ -100,36 +102,49 @@ def retraction_draft(
 
 def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that store a bookmark's web page. Only the user's own devices get them."""
-    return [
-        UnsignedRecord(HIDDEN, PRIVATE, version.item_id, (), fields, version.expires, preconditions=())
-        for fields in encode_saved_page(version.id, page)
-    ]
+    return [_hidden_draft(version, fields) for fields in encode_saved_page(version.id, page)]
 
 
 def recognised_word_drafts(
     version: Record, parts: Iterable[RecognisedPart], *preconditions: Precondition
 ) -> list[UnsignedRecord]:
     """Draft the comments that carry a file's recognised words, for exactly the readers of that file."""
-    comments = (
-        write_part(version, piece)
-        for part in parts
-        for piece in split_to_fit(part, recognition_kind_of(version))
+    drafts = []
+    for part in parts:
+        for piece in split_to_fit(part, recognition_kind_of(version)):
+            body, extra = write_part(version, piece)
+            draft = UnsignedRecord(
+                "comment",
+                version.audience,
+                version.item_id,
+                extra=extra,
+                expires=version.expires,
+                body=body,
+                readers_of=version.id,
+                preconditions=preconditions,
+            )
+            drafts.append(draft)
+    return drafts
+
+
+def _hidden_draft(subject: Record, fields: dict[str, Value]) -> UnsignedRecord:
+    """Draft a private record that belongs to `subject`, and expires with it."""
+    return UnsignedRecord(
+        HIDDEN, PRIVATE, subject.item_id, extra=fields, expires=subject.expires, preconditions=()
     )
-    make_draft = partial(
-        UnsignedRecord, "comment", version.audience, version.item_id, (), preconditions=preconditions
-    )
-    return [make_draft(extra, version.expires, body=body, readers_of=version.id) for body, extra in comments]
 
 
 def sign_draft(
     env: Environment, draft: UnsignedRecord, *, time: int | None = None, dated: int | None = None
 ) -> Record:
     """Sign a record. Raises DomainError if it would be invalid."""
+    if time is None:
+        time = time_after(env.now(), [draft.after])
     try:
         return sign_record(
             author=env.keys.author,
             key=env.keys.device_key,
-            time=time_after(env.now(), [draft.after]) if time is None else time,
+            time=time,
             kind=draft.kind,
             body=draft.body,
             audience=None if draft.audience == PUBLIC else draft.audience,
@@ -159,6 +174,7 @@ class Gate:
         self.to_announce: list[Record] = []
         """The records to announce after the commit."""
         self.has_changed_team = False
+        """Whether the caller must have the circles read again before it announces the records."""
         # An earlier write may share the transaction.
         refresh_stale_items(db, view.trust_network)
 
@@ -166,24 +182,13 @@ class Gate:
         self, record: Record, preconditions: Iterable[Precondition], *, needs_admin: bool = False
     ) -> None:
         """Raise DomainError unless a record's preconditions hold, and the user's role allows it."""
-        db = self._db
-        audience = record.audience or PUBLIC
-        is_retraction = record.kind == "retraction"
         for check in preconditions:
-            check(db)
+            check(self._db)
+        audience = record.audience or PUBLIC
         if name_in(audience) is None:
-            return
-        view = self._refreshed_view(audience)
-        # A reader may still retract a remark, and a former member all that they wrote.
-        if audience not in view.circles and not is_retraction:
-            raise _not_a_member(audience)
-        if is_stored_item(db, record.item) if is_retraction else needs_writer_role(db, record):
-            check_writer(view, audience)
-        if needs_admin and view.me not in view.circles[audience].admins:
-            raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
-        if record.is_item and record.item is not None:
-            check_may_edit(state_of(db, record.item), view)
-        self._current_key(audience)
+            return  # Only a named circle has roles.
+        self._check_role(record, audience, needs_admin=needs_admin)
+        self._current_key(audience)  # This raises if the user cannot get the key.
 
     def seal(self, record: Record, readers_of: Cid | None = None) -> Record:
         """Return a record as peers get it. Unless it is public, it is sealed with its audience's key."""
@@ -203,33 +208,33 @@ class Gate:
         db = self._db
         now = self._env.now()
         wire_record = self.seal(record, readers_of)
-        keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
-        outcome = ingest(
-            db,
-            wire_record,
-            now=now,
-            inner=None if wire_record is record else record,
-            near=self._view.trust_network,
-        )
-        for copy in (self._seal_with_key(record, key) for key in keys):
+        older_keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
+        inner = None if wire_record is record else record
+        outcome = ingest(db, wire_record, now=now, inner=inner, near=self._view.trust_network)
+        for key in older_keys:
+            copy = self._seal_with_key(record, key)
             if ingest(db, copy, now=now, inner=record).status is IngestStatus.ADDED:
                 self.to_announce.append(copy)
         return outcome
 
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
-        for fields in hidden_fields(text.id, passages) if passages else ():
-            draft = UnsignedRecord(HIDDEN, PRIVATE, text.item_id, (), fields, text.expires, preconditions=())
-            check_stored(self.store(sign_draft(self._env, draft)), text)
-            self.to_announce.insert(0, self.to_announce.pop())  # The other devices need it before the text.
+        if not passages:
+            return
+        for fields in hidden_fields(text.id, passages):
+            self._store_companion(_hidden_draft(text, fields), text)
+            # The other devices need this record before the text.
+            self.to_announce.insert(0, self.to_announce.pop())
 
     def store_web_page(self, version: Record, page: SavedPage) -> None:
-        for part in web_page_drafts(version, page):
-            check_stored(self.store(sign_draft(self._env, part)), version)
+        """Store the web page of a bookmark's version, for the user's devices alone."""
+        for draft in web_page_drafts(version, page):
+            self._store_companion(draft, version)
 
     def store_words(self, version: Record, parts: Iterable[RecognisedPart]) -> None:
+        """Store a file's recognised words, for the readers of `version`."""
         for draft in recognised_word_drafts(version, parts):
-            check_stored(self.store(sign_draft(self._env, draft), readers_of=version.id), version)
+            self._store_companion(draft, version)
 
     def renew_words(self, version: Record) -> None:
         """Store a file's recognised words again for `version`, if the existing ones do not suffice.
@@ -244,6 +249,30 @@ class Gate:
 
         self._copy_words(version, needs_copy)
 
+    def _check_role(self, record: Record, audience: str, *, needs_admin: bool) -> None:
+        """Raise DomainError unless the user's role in a circle allows a record."""
+        db = self._db
+        view = self._refreshed_view(audience)
+        # A reader may still retract a remark, and a former member all that they wrote.
+        if record.kind == "retraction":
+            needs_writer = is_stored_item(db, record.item)
+        elif audience in view.circles:
+            needs_writer = needs_writer_role(db, record)
+        else:
+            raise _not_a_member(audience)
+        if needs_writer:
+            check_writer(view, audience)
+        if needs_admin and view.me not in view.circles[audience].admins:
+            raise DomainError(ErrorCode.NOT_YOURS, "you are no longer an admin of its team", "ask one")
+        if record.is_item and record.item is not None:
+            check_may_edit(state_of(db, record.item), view)
+
+    def _store_companion(self, draft: UnsignedRecord, subject: Record) -> None:
+        """Sign and store a record that accompanies `subject`. A refusal is reported as one of `subject`."""
+        record = sign_draft(self._env, draft)
+        outcome = self.store(record, readers_of=draft.readers_of)
+        check_stored(outcome, subject)
+
     def _copy_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts
         self.store_words(version, [part for part in parts if needs_copy(version_of_part(self._db, part))])
@@ -256,9 +285,12 @@ class Gate:
         current = current_version(self._db, drop.item_id)
         if current is None or current.record.id in drop.replaces:
             return
-        self._copy_words(current.record, drop.replaces.__contains__)
-        if not page_of_version(self._db, current.record) and (page := saved_page(self._db, current.record)):
-            self.store_web_page(current.record, page)
+        self._copy_words(current.record, lambda subject_id: subject_id in drop.replaces)
+        if page_of_version(self._db, current.record):
+            return
+        borrowed_page = saved_page(self._db, current.record)
+        if borrowed_page:
+            self.store_web_page(current.record, borrowed_page)
 
     def _find_past_key(self, audience: str, version: Cid | None) -> EpochKey | None:
         """Return the older key that sealed a team's version, or None if the current key will do.
@@ -266,13 +298,19 @@ class Gate:
         The current key will do if all its holders may have the older key too. Removed members still have the
         older key. They get nothing under it, since only members may prove an epoch.
         """
-        stored = get_record(self._db, version) if version and name_in(audience) else None
-        if stored is None or stored.scope == (current := self._current_key(audience).tag):
+        if not version or not name_in(audience):
+            return None
+        stored = get_record(self._db, version)
+        if stored is None:
+            return None
+        current_tag = self._current_key(audience).tag
+        if stored.scope == current_tag:
             return None
         holders = key_holders(self._db)
-        if holders[current] and holders[current] <= holders[stored.scope]:
+        if holders[current_tag] and holders[current_tag] <= holders[stored.scope]:
             return None
-        if (epoch := epoch_of(self._db, stored.scope)) is None:
+        epoch = epoch_of(self._db, stored.scope)
+        if epoch is None:
             raise DomainError(ErrorCode.CONFLICT, "this computer lacks the key of the file's readers")
         # The connections must know of each stored removal before this record is announced.
         self.has_changed_team = True
@@ -288,39 +326,51 @@ class Gate:
         The store learns of a removal or a new role before the view does.
         """
         if audience not in self._views:
-            db = self._db
-            view = self._view
-            circles = dict(self._view.circles)
-            circle = known_circle(db, audience) if circles.pop(audience, None) else None
-            if circle is not None and view.me in circle.people and is_participant(db, view.me, circle):
-                circles[audience] = circle
-            self._views[audience] = replace(view, circles=circles)
+            self._views[audience] = self._read_view(audience)
         return self._views[audience]
+
+    def _read_view(self, audience: str) -> PeopleView:
+        view = self._view
+        circles = dict(view.circles)
+        was_member = circles.pop(audience, None) is not None
+        circle = known_circle(self._db, audience) if was_member else None
+        if circle is not None and view.me in circle.people and is_participant(self._db, view.me, circle):
+            circles[audience] = circle
+        return replace(view, circles=circles)
 
     def _current_key(self, audience: str) -> EpochKey:
         """Read an audience's current key, or create it."""
         if audience not in self._keys:
-            self._keys[audience] = (self._circle_key if name_in(audience) else self._own_audience_key)(
-                audience
-            )
+            if name_in(audience):
+                self._keys[audience] = self._circle_key(audience)
+            else:
+                self._keys[audience] = self._own_audience_key(audience)
         return self._keys[audience]
 
     def _own_audience_key(self, audience: str) -> EpochKey:
         key, grants = ensure_current_key(self._db, self._env, audience, self._view.readers(audience))
-        self.to_announce += grants if audience != PRIVATE else ()
+        if audience != PRIVATE:
+            self.to_announce += grants
         return key
 
     def _circle_key(self, audience: str) -> EpochKey:
         db = self._db
         view = self._refreshed_view(audience)
         if audience not in view.circles:
-            members = stored_membership(db, audience)
-            if members is None or (key := members.last_key(db)) is None:
-                raise _not_a_member(audience)
-        elif (key := writing_key(db, view, audience)) is None:
+            return self._former_member_key(audience)
+        key = writing_key(db, view, audience)
+        if key is None:
             check_section_writable(db, view, audience)
             key = TeamWriter(db, self._env, audience).ensure_key()
             self.has_changed_team = True
+        return key
+
+    def _former_member_key(self, audience: str) -> EpochKey:
+        """Return the user's last key of a circle that they are no longer in, to seal a retraction."""
+        membership = stored_membership(self._db, audience)
+        key = None if membership is None else membership.last_key(self._db)
+        if key is None:
+            raise _not_a_member(audience)
         return key
 
 
@@ -331,14 +381,11 @@ def check_writable(view: PeopleView, audience: str) -> None:
     """
     if name_in(audience) and audience not in view.circles:
         raise _not_a_member(audience)
-    if due := view.stale_members.get(audience):
-        raise DomainError(ErrorCode.CONFLICT, stale_members_message(view, view.circles[audience], due))
+    stale_members = view.stale_members.get(audience)
+    if stale_members:
+        problem = stale_members_message(view, view.circles[audience], stale_members)
+        raise DomainError(ErrorCode.CONFLICT, problem)
     check_writer(view, audience)
-
-
-def _not_a_member(audience: str) -> DomainError:
-    problem = f"you are not in the team {name_in(audience)!r}"
-    return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))
 
 
 def check_stored(outcome: IngestOutcome, record: Record) -> None:
@@ -357,3 +404,8 @@ def check_stored(outcome: IngestOutcome, record: Record) -> None:
             f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
             "check this computer's clock",
         )
+
+
+def _not_a_member(audience: str) -> DomainError:
+    problem = f"you are not in the team {name_in(audience)!r}"
+    return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))

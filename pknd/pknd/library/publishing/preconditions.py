@@ -1,6 +1,7 @@
 """Preconditions: the facts that a write was planned on, which its transaction checks again.
 
-Make each precondition from the snapshot in which the plan was read.
+Make each precondition from the snapshot in which the plan was read. A broken one raises
+`WriteConflict`, and `retry_on_conflict` then plans the write again.
 """
 
 from __future__ import annotations
@@ -8,7 +9,6 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from functools import partial
 from operator import attrgetter
 from pathlib import Path
 from typing import TypeVar
@@ -54,9 +54,21 @@ def not_ended_or_erased(state: ItemState, base: Cid | None = None) -> Preconditi
 
     `base` is the stored version that the plan has read. Its drop can arrive after the new erasure level.
     """
-    return partial(
-        _check_item, state.item, bool(state.heads), state.ended, (state.level, state.max_level), base
-    )
+    item = state.item
+    had_heads = bool(state.heads)
+    ended = state.ended
+    levels = (state.level, state.max_level)
+
+    def check(db: sqlite3.Connection) -> None:
+        current = state_of(db, item)
+        has_lost_heads = had_heads and not current.heads
+        if current.ended != ended or has_lost_heads:
+            raise _ended_conflict(db, item)
+        has_new_level = (current.level, current.max_level) != levels
+        if has_new_level or _is_base_erased(db, current, base):
+            raise WriteConflict("words of it have just been erased")
+
+    return check
 
 
 def same_heads(state: ItemState) -> Precondition:
@@ -106,31 +118,26 @@ def no_new_links(db: sqlite3.Connection, file: Cid) -> Precondition:
 
 def same_source(path: Path, *known_sources: Source | None) -> Precondition:
     """Require that the file at `path` is not published as any version but those of `known_sources`."""
-    return partial(_check_source, path, tuple(source.record for source in known_sources if source))
+    known_versions = tuple(source.record for source in known_sources if source)
+
+    def check(db: sqlite3.Connection) -> None:
+        source = source_at(db, path)
+        if source is not None and source.record not in known_versions:
+            raise WriteConflict("its page has just changed")
+
+    return check
 
 
-def _check_source(path: Path, versions: tuple[Cid, ...], db: sqlite3.Connection) -> None:
-    if (source := source_at(db, path)) is not None and source.record not in versions:
-        raise WriteConflict("its page has just changed")
+def _ended_conflict(db: sqlite3.Connection, item: Cid) -> WriteConflict:
+    """Build the error for an item that has ended. It names the new item if the audience was changed."""
+    new_item = replacement_of(db, item)
+    if new_item is None:
+        return WriteConflict("it has just been deleted or moved", "publish your text as a new page or note")
+    step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
+    return WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
 
 
-def _check_item(
-    item: Cid,
-    had_heads: bool,
-    ended: str | None,
-    levels: tuple[int, int],
-    base: Cid | None,
-    db: sqlite3.Connection,
-) -> None:
-    current = state_of(db, item)
-    if current.ended != ended or (had_heads and not current.heads):
-        if (new_item := replacement_of(db, item)) is None:
-            raise WriteConflict(
-                "it has just been deleted or moved", "publish your text as a new page or note"
-            )
-        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
-        raise WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
-    if (current.level, current.max_level) != levels or (
-        current.max_level and base and get_record(db, base) is None
-    ):
-        raise WriteConflict("words of it have just been erased")
+def _is_base_erased(db: sqlite3.Connection, current: ItemState, base: Cid | None) -> bool:
+    if not current.max_level or not base:
+        return False
+    return get_record(db, base) is None

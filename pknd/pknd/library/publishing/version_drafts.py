@@ -18,13 +18,9 @@ from pkn_protocol.records.saved_pages import SavedPage
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.hidden_comments import (
-    strip_hidden_comments,
-)
+from pknd.library.contents.hidden_comments import strip_hidden_comments
 from pknd.library.contents.payloads import PlannedPayload
-from pknd.library.links.tables import (
-    Targets,
-)
+from pknd.library.links.tables import Targets
 from pknd.library.publishing.preconditions import Precondition
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.source_files import SourceFile
@@ -85,17 +81,21 @@ class UnsignedVersion:
     preconditions: tuple[Precondition, ...] = ()
 
     with_fields = _make_field_setter(Item)
+    """Return a copy in which the given `fields` are set, as in `draft.with_fields(path="recipes")`."""
 
     @property
     def extra(self) -> dict[str, Value]:
         """The record's fields outside its body."""
-        fields: dict[str, Value] = {
-            ATTACHED_FIELD: self.is_attached,
-            MOVED_FIELD: self.is_move_notice,
-            BATCH_FIELD: self.batch or False,
-            ENTRY_FIELD: self.feed_entry is not None and self.feed_entry.to_field(),
-        }
-        return {name: value for name, value in fields.items() if value}
+        fields: dict[str, Value] = {}
+        if self.is_attached:
+            fields[ATTACHED_FIELD] = self.is_attached
+        if self.is_move_notice:
+            fields[MOVED_FIELD] = self.is_move_notice
+        if self.batch:
+            fields[BATCH_FIELD] = self.batch
+        if self.feed_entry is not None and (entry := self.feed_entry.to_field()):
+            fields[ENTRY_FIELD] = entry
+        return fields
 
     def split_hidden(self) -> tuple[ParsedContent, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -114,8 +114,8 @@ class SignedDraft:
     """Signed draft that is ready to be stored."""
 
     record: Record
-    plan: PlannedPayload | None
+    plan: PlannedPayload | None  # None if the item has no content
     draft: UnsignedVersion
-    sketch: Sketch | None
-    hidden: Sequence[Insertion] = ()
+    sketch: Sketch | None  # all stems of its text, for the index
+    hidden: Sequence[Insertion] = ()  # the private comments that were cut from its text
     blocks_on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes

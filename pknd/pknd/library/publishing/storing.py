@@ -1,0 +1,233 @@
+"""Storage of signed records: large blocks go to disk first, and one transaction stores all the rest.
+
+`write_large_blocks` is the first step and `Commit` the second. `store_versions` is the part of a commit that
+stores versions, with their contents and source files.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Collection, Sequence
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.library.contents.media_texts import store_document_text
+from pknd.library.contents.payloads import FileReference, PlannedPayload
+from pknd.library.publishing.gate import (
+    Gate,
+    TransactionStep,
+    UnsignedRecord,
+    check_stored,
+    sign_draft,
+)
+from pknd.library.publishing.preconditions import Precondition, WriteConflict
+from pknd.library.publishing.version_drafts import SignedDraft
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import (
+    MAX_IN_ROW_BYTES,
+    OwnFile,
+    attach_version_blocks,
+    put_blocks,
+    put_own_file,
+    register_block_files,
+)
+from pknd.storage.store.contents.copied_files import register_copied_file, write_file_blocks
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.ingest import IngestOutcome
+from pknd.storage.store.records.recognised import stored_words
+from pknd.storage.store.sources.kept_back import release_published
+from pknd.storage.store.sources.source_files import Source, move_source, put_sources
+from pknd.storage.store.sources.web_pages import saved_page
+
+StoredRecords = list[tuple[Record, IngestOutcome]]
+"""The records that a commit has signed and stored, each with its outcome."""
+
+
+async def write_large_blocks(files: BlockFiles, versions: Sequence[SignedDraft]) -> None:
+    """Write and sync the versions' large blocks in a thread, so that they do not block the shared writer."""
+    for version in versions:
+        plan = version.plan
+        if plan is None:
+            continue
+        for cid, block in plan.blocks:
+            if len(block) > MAX_IN_ROW_BYTES:
+                await asyncio.to_thread(files.write, cid, block)
+        if plan.needs_copy and plan.reference is not None:
+            await asyncio.to_thread(write_file_blocks, files, _as_own_file(plan.reference))
+
+
+@value_class
+class Commit:
+    """Work of one transaction. `Publisher.commit` describes the fields."""
+
+    env: Environment
+    people: CurrentView
+    versions: Sequence[SignedDraft]
+    drafts: Sequence[UnsignedRecord]
+    preconditions: Sequence[Precondition]
+    in_transaction: TransactionStep | None
+    on_refused: Callable[[SignedDraft, DomainError], None] | None
+
+    def run(self, db: sqlite3.Connection) -> tuple[Gate, StoredRecords]:
+        """Check all records, then store them.
+
+        Return the gate, which knows what to announce, and the records that were made of `drafts`.
+        """
+        gate = Gate(db, self.env, self.people.view)
+        for check in self.preconditions:
+            check(db)
+        versions = self._admit_versions(gate)
+        records = self._sign_and_admit_drafts(gate)
+
+        if versions:
+            store_versions(db, self.env, gate, versions, near=self.people.view.trust_network)
+        stored = self._store_drafts(gate, records)
+        # Recognised words are renewed only now, since an erasure may just have cleaned them.
+        for version in versions:
+            if version.draft.same_content_as is not None:
+                gate.renew_words(version.record)
+        self._run_further_steps(db)
+        return gate, stored
+
+    def _admit_versions(self, gate: Gate) -> list[SignedDraft]:
+        admitted = []
+        for version in self.versions:
+            try:
+                gate.admit(version.record, version.draft.preconditions)
+            except DomainError as error:
+                if self.on_refused is None:
+                    raise
+                self.on_refused(version, error)
+            else:
+                admitted.append(version)
+        return admitted
+
+    def _sign_and_admit_drafts(self, gate: Gate) -> list[Record]:
+        records = [sign_draft(self.env, draft) for draft in self.drafts]
+        for draft, record in zip(self.drafts, records, strict=True):
+            gate.admit(record, draft.preconditions, needs_admin=draft.needs_admin)
+        return records
+
+    def _store_drafts(self, gate: Gate, records: Sequence[Record]) -> StoredRecords:
+        stored = []
+        for draft, record in zip(self.drafts, records, strict=True):
+            outcome = gate.store(record, use_older_keys=draft.use_older_keys, readers_of=draft.readers_of)
+            check_stored(outcome, record)
+            gate.store_hidden(record, draft.hidden)
+            stored.append((record, outcome))
+        return stored
+
+    def _run_further_steps(self, db: sqlite3.Connection) -> None:
+        for draft in self.drafts:
+            if draft.in_transaction is not None:
+                draft.in_transaction(db)
+        if self.in_transaction is not None:
+            self.in_transaction(db)
+
+
+def store_versions(
+    db: sqlite3.Connection,
+    env: Environment,
+    gate: Gate,
+    versions: Sequence[SignedDraft],
+    *,
+    near: Collection[AuthorId],
+) -> None:
+    """Seal and store versions that the gate has admitted. `near` is passed on to `ingest_many`."""
+    files = env.store.files
+    sealed = []
+    for version in versions:
+        # The web page comes first, so that the index finds it.
+        _store_web_page(db, gate, version)
+        sealed.append(_seal(gate, version))
+    outcomes = ingest_many(db, sealed, now=env.now(), near=near)
+
+    blocks: list[tuple[Cid, bytes, int]] = []
+    for version, outcome in zip(versions, outcomes, strict=True):
+        check_stored(outcome, version.record)
+        _register_blocks_on_disk(db, files, version, outcome.rowid)
+        if version.plan is not None:
+            blocks += [(cid, block, outcome.rowid) for cid, block in version.plan.blocks]
+            _register_existing_content(db, files, version.plan, outcome.rowid)
+    put_blocks(db, files, blocks)
+
+    for version, outcome in zip(versions, outcomes, strict=True):
+        _store_further_texts(db, gate, version, outcome.rowid)
+        draft = version.draft
+        if draft.source is not None and draft.moved_from is not None:
+            move_source(db, draft.moved_from, draft.source.path)
+    _store_sources(db, versions)
+
+
+def _store_web_page(db: sqlite3.Connection, gate: Gate, version: SignedDraft) -> None:
+    """Give a bookmark's version its own copy of the web page, so that older versions can be erased."""
+    if not has_page(version.record):
+        return
+    base = version.draft.base or version.record
+    page = version.draft.web_page or saved_page(db, base)
+    if page:
+        gate.store_web_page(version.record, page)
+
+
+def _seal(gate: Gate, version: SignedDraft) -> IncomingRecord:
+    inner = None if version.record.audience is None else version.record
+    return IncomingRecord(gate.seal(version.record), inner, version.sketch, complete=version.plan is not None)
+
+
+def _register_blocks_on_disk(
+    db: sqlite3.Connection, files: BlockFiles, version: SignedDraft, rowid: int
+) -> None:
+    """Register the blocks that `Publisher.sign_file` has written. Raise WriteConflict if one is gone."""
+    if not version.blocks_on_disk:
+        return
+    registered = register_block_files(db, files, version.blocks_on_disk, record=rowid)
+    if len(registered) < len(version.blocks_on_disk):
+        raise WriteConflict("the store has just deleted its unused files")
+
+
+def _register_existing_content(
+    db: sqlite3.Connection, files: BlockFiles, plan: PlannedPayload, rowid: int
+) -> None:
+    """Point a version to content that is on disk already, in another version's blocks or in a file."""
+    if plan.same_as is not None:
+        attach_version_blocks(db, plan.same_as, record=rowid)
+    if plan.reference is None:
+        return
+    if plan.needs_copy:
+        register_copied_file(db, files, _as_own_file(plan.reference), record=rowid)
+    else:
+        put_own_file(db, _as_own_file(plan.reference), record=rowid)
+
+
+def _store_further_texts(db: sqlite3.Connection, gate: Gate, version: SignedDraft, rowid: int) -> None:
+    """Store the texts beside a version's payload: private comments, a document's text, recognised words."""
+    draft = version.draft
+    gate.store_hidden(version.record, version.hidden)
+    store_document_text(db, rowid, version.record, draft.parsed)
+    if draft.words_from is not None:
+        gate.store_words(version.record, stored_words(db, draft.words_from).parts)
+
+
+def _store_sources(db: sqlite3.Connection, versions: Sequence[SignedDraft]) -> None:
+    """Record which file on disk each version was published from."""
+    published_files = []
+    sources = []
+    for version in versions:
+        file = version.draft.source
+        if file is not None:
+            published_files.append((file.path, file.digest, version.draft.audience))
+            sources.append(Source(file, version.record.item_id, version.record.id))
+    release_published(db, published_files)
+    put_sources(db, sources)
+
+
+def _as_own_file(reference: FileReference) -> OwnFile:
+    return OwnFile(
+        reference.path, reference.size, reference.mtime_ns, reference.key, reference.chunks, reference.pieces
+    )
