@@ -1,4 +1,8 @@
-"""The typed, immutable form of records (SPEC, Records)."""
+"""The typed, immutable form of records (SPEC, Records).
+
+A `Record` is a signed block. Its `kind` decides the class of its `body`. The file has the kinds first, then
+the bodies of items, remarks, deletions, people and circles, and `Record` last.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +15,12 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
 
 VERSION = 1
+"""The version of the record format."""
 ITEM_KINDS = frozenset({"note", "page", "bookmark", "question", "file"})
-ENDINGS = ENDED_ERASED, ENDED_MOVED = "erased", "moved"
+"""The kinds of records that are versions of an item."""
+ENDED_ERASED = "erased"
+ENDED_MOVED = "moved"
+ENDINGS = (ENDED_ERASED, ENDED_MOVED)
 """The values of the field `ended`."""
 ABOUT_KINDS = frozenset({"comment", "rating", "tagging", "share"})
 """The kinds of records that are about an item: remarks and shares."""
@@ -63,8 +71,10 @@ class Item:
     sketch: bytes | None = None
     """A compact list of the text's words, by which a search finds the item without its content."""
     payload: Payload | None = None
+    """The reference to the content, which is stored and fetched apart from the record."""
     derived_from: Cid | None = None
     links: tuple[Cid, ...] = ()
+    """The items that the text links to."""
     url: str | None = None
     name: str | None = None
     vectors: tuple[Vector, ...] = ()
@@ -181,12 +191,16 @@ class Comment:
 
 @value_class
 class Rating:
+    """The body of a rating, from 1 to 5. `about` is the version that its author saw."""
+
     about: Cid
     value: int
 
 
 @value_class
 class Tagging:
+    """The body of a record by which a reader adds tags to an item."""
+
     about: Cid
     tags: tuple[str, ...]
 
@@ -214,6 +228,8 @@ class DeviceRetraction:
 
 @value_class
 class Profile:
+    """The body of a record in which an author states their name and describes themselves."""
+
     name: str
     description: str = ""
 
@@ -289,6 +305,7 @@ Body: TypeAlias = (
     | Sealed
     | Unknown
 )
+"""The fields of a record that depend on its kind."""
 
 
 @value_class
@@ -298,6 +315,9 @@ class Record:
     `by` is the device that signed it. `time`, `expires` and `dated` are claimed times in ms since 1970. An
     `audience` of None means public. `extra` has the fields that this program does not know. `understood` is
     False if one of them is mandatory, which a leading `!` marks.
+
+    `item` is the item that the record belongs to, and is None in an item's first version. `replaces` has the
+    earlier records that this one supersedes.
     """
 
     id: Cid

@@ -3,6 +3,9 @@
 The caller has verified the signature. This module admits or refuses the record, and updates sums, versions,
 links and index in the same transaction. `batch.ingest_many` does the same for many records with fewer
 statements.
+
+`ingest_without_refresh` has the steps in order: skip a known record, refuse a bad one, insert its row, and
+apply the effects of its kind. For a sealed record, the effects are those of the record inside it.
 """
 
 from __future__ import annotations
@@ -61,6 +64,8 @@ from pknd.storage.store.records.versions import (
 from pknd.storage.store.records.void_records import apply_device_retraction
 from pknd.storage.store.sources.web_pages import on_page_part_stored
 
+_SET_INNER = "UPDATE record SET inner = ? WHERE rowid = ?"
+
 
 def ingest(
     db: sqlite3.Connection,
@@ -93,128 +98,45 @@ def ingest_without_refresh(
         # An unknown critical field may restrict opening it.
         inner = None
     existing = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
-    if existing is not None and (inner is None or existing[1] is not None):
-        return IngestOutcome(IngestStatus.KNOWN, existing[1] or existing[0])
+    if existing is not None:
+        rowid, inner_rowid, scope = existing
+        is_newly_opened = inner is not None and inner_rowid is None
+        if not is_newly_opened:
+            return IngestOutcome(IngestStatus.KNOWN, inner_rowid or rowid)
+
+    # A record that must have no effect is stored all the same, marked as not understood.
     if inner is not None and (is_withheld(db, inner, record) or is_lost_audience_change(db, inner)):
         inner = replace(inner, understood=False)
     elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_audience_change(db, record)):
         record = replace(record, understood=False)
+
     refusal = refusal_of(record, inner, now, RefusalCache(db)) or refusal_if_retracted(db, record, inner)
     if refusal is not None:
         if existing is not None and refusal.status is IngestStatus.RETRACTED:
             # The newly opened record was retracted, so delete it as other peers have.
-            remove_records(db, [existing[0]])
+            remove_records(db, [rowid])
             schedule_erasure(db)
         return refusal
-    if existing is not None:
-        outer = NewRow(existing[0], record, existing[2], now)
-    else:
+
+    if existing is None:
         outer = _insert(db, record, scope_of(record), now, text, wire=True)
-    return _apply_effects(db, outer, near) if inner is None else _store_inner(db, inner, outer, near, text)
+    else:
+        outer = NewRow(rowid, record, scope, now)
+    if inner is None:
+        return _apply_effects(db, outer, near)
+    return _store_inner(db, inner, outer, near, text)
 
 
 def apply_withheld(db: sqlite3.Connection, stored: StoredRecord) -> None:
     """Apply the effects of a record that was withheld, unless it was deleted meanwhile."""
-    if not db.execute("UPDATE record SET understood = 1 WHERE id = ?", (stored.record.id,)).rowcount:
+    update = db.execute("UPDATE record SET understood = 1 WHERE id = ?", (stored.record.id,))
+    if not update.rowcount:
         return
     if stored.record.is_item:
         queue_arrivals(db, [stored.rowid])
         refresh_item(db, stored.record.item_id)
     else:
         _apply_effects(db, NewRow(stored.rowid, stored.record, stored.scope, stored.received), ())
-
-
-def _store_inner(
-    db: sqlite3.Connection,
-    inner: Record,
-    outer: NewRow,
-    near: Collection[AuthorId],
-    text: Sketch | None = None,
-) -> IngestOutcome:
-    """Store the record that another record contains in a row of its own, and apply its effects."""
-    existing = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
-    row = None if existing else _insert(db, inner, outer.scope, outer.received, text, wire=False)
-    db.execute(
-        "UPDATE record SET inner = ? WHERE rowid = ?", (row.rowid if row else existing[0], outer.rowid)
-    )
-    return _apply_effects(db, row, near) if row else IngestOutcome(IngestStatus.ADDED, existing[0])
-
-
-def scope_of(record: Record) -> bytes:
-    return record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
-
-
-def _insert(
-    db: sqlite3.Connection, record: Record, scope: bytes, now: int, text: Sketch | None, *, wire: bool
-) -> NewRow:
-    # Most items are new, so skip the queries of `refresh_item`.
-    is_head = (
-        record.is_item and record.item is None and record.understood and not _is_item_known(db, record.id)
-    )
-    row = NewRow(next_rowid(db), record, scope, now, wire, is_head, text=text)
-    insert_records(db, [row])
-    return row
-
-
-def _is_item_known(db: sqlite3.Connection, item: Cid) -> bool:
-    return db.execute("SELECT 1 FROM record WHERE item = ? LIMIT 1", (item,)).fetchone() is not None
-
-
-def _apply_effects(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> IngestOutcome:
-    record = row.record
-    body = row.record.body
-    rowid = row.rowid
-    if not record.understood and not isinstance(body, Item):
-        # An unknown critical field may limit a record's effect, so it gets none. Such an item stays hidden,
-        # but its payload is fetched after an upgrade.
-        return IngestOutcome(IngestStatus.ADDED, rowid)
-    if isinstance(body, Device):
-        # The earliest record is passed on, since releases up to 0.6 refuse one from the future.
-        db.execute(
-            "INSERT INTO device (device, author, record) VALUES (?1, ?2, ?3) ON CONFLICT (device)"
-            " DO UPDATE SET record = ?3 WHERE ?4 < (SELECT time FROM record WHERE id = device.record)",
-            (body.device, record.author, record.id, record.time),
-        )
-    elif isinstance(body, DeviceRetraction) and record.audience is None:
-        removal = apply_device_retraction(db, rowid, record, body.device)
-        return IngestOutcome(IngestStatus.ADDED, rowid, removed_count=removal.records)
-    elif isinstance(body, Retraction) and record.item is not None:
-        removal = apply_retraction(db, record, record.item)
-        return IngestOutcome(IngestStatus.ADDED, rowid, removed_count=removal.records)
-    elif isinstance(body, Item):
-        index_versions(db, [row], near)
-        if record.item is None:
-            store_waiting_remarks(db, record.id, now=row.received, near=near)
-    elif record.kind == DROP:
-        apply_drop(db, record)
-        store_waiting_remarks(db, record.item_id, now=row.received, near=near)
-    elif record.kind == PLACE and record.item is not None:
-        add_placement(db, record, near)
-    elif record.kind == PLACE:
-        add_folder_setting(db, rowid, record)
-    elif record.kind == HIDDEN:
-        on_page_part_stored(db, record)
-    elif record.kind == RELAYED:
-        _store_relayed(db, row, near)
-    elif record.kind in ABOUT_KINDS:
-        add_remark(db, rowid, record)
-        if isinstance(body, Comment | Rating | Share) and not is_recognised_part(record):
-            queue_arrivals(db, [rowid])
-    else:
-        db.execute("UPDATE record SET shown = 1 WHERE rowid = ?", (rowid,))
-    return IngestOutcome(IngestStatus.ADDED, rowid)
-
-
-def _store_relayed(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> None:
-    """Store a relayed remark, if the item's owner relayed it."""
-    record = row.record
-    relayed = open_relay_cached(record.block) if owner_of(db, record.item_id) == record.author else None
-    if (
-        relayed is not None
-        and not is_void(db, relayed.remark)
-        and refusal_if_retracted(db, relayed.remark) is None
-    ):
-        _store_inner(db, relayed.remark, row, near)
 
 
 def store_waiting_remarks(
@@ -227,6 +149,102 @@ def store_waiting_remarks(
     ).fetchall()
     for rowid, scope, block in waiting:
         _store_relayed(db, NewRow(rowid, decode_stored(block), scope, now), near)
+
+
+def scope_of(record: Record) -> bytes:
+    """Return the scope in which a record is synced: the tag of its circle, or the public scope."""
+    return record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
+
+
+def _store_inner(
+    db: sqlite3.Connection,
+    inner: Record,
+    outer: NewRow,
+    near: Collection[AuthorId],
+    text: Sketch | None = None,
+) -> IngestOutcome:
+    """Store the record that another record contains in a row of its own, and apply its effects."""
+    existing = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
+    if existing is not None:
+        db.execute(_SET_INNER, (existing[0], outer.rowid))
+        return IngestOutcome(IngestStatus.ADDED, existing[0])
+    row = _insert(db, inner, outer.scope, outer.received, text, wire=False)
+    db.execute(_SET_INNER, (row.rowid, outer.rowid))
+    return _apply_effects(db, row, near)
+
+
+def _insert(
+    db: sqlite3.Connection, record: Record, scope: bytes, now: int, text: Sketch | None, *, wire: bool
+) -> NewRow:
+    # Most items are new, so skip the queries of `refresh_item`.
+    is_first_version = record.is_item and record.item is None
+    is_head = is_first_version and record.understood and not _is_item_known(db, record.id)
+    row = NewRow(next_rowid(db), record, scope, now, wire, is_head, text=text)
+    insert_records(db, [row])
+    return row
+
+
+def _is_item_known(db: sqlite3.Connection, item: Cid) -> bool:
+    return db.execute("SELECT 1 FROM record WHERE item = ? LIMIT 1", (item,)).fetchone() is not None
+
+
+def _apply_effects(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> IngestOutcome:
+    """Do what a newly inserted record means, which depends on its kind."""
+    record = row.record
+    body = record.body
+    removed_count = 0
+    if isinstance(body, Item):
+        # An item with an unknown critical field stays hidden, but its payload is fetched after an upgrade.
+        index_versions(db, [row], near)
+        if record.item is None:
+            store_waiting_remarks(db, record.id, now=row.received, near=near)
+    elif not record.understood:
+        pass  # An unknown critical field may limit a record's effect, so it gets none.
+    elif isinstance(body, Device):
+        _add_device(db, record, body)
+    elif isinstance(body, DeviceRetraction) and record.audience is None:
+        removed_count = apply_device_retraction(db, row.rowid, record, body.device).records
+    elif isinstance(body, Retraction) and record.item is not None:
+        removed_count = apply_retraction(db, record, record.item).records
+    elif record.kind == DROP:
+        apply_drop(db, record)
+        store_waiting_remarks(db, record.item_id, now=row.received, near=near)
+    elif record.kind == PLACE and record.item is not None:
+        add_placement(db, record, near)
+    elif record.kind == PLACE:
+        add_folder_setting(db, row.rowid, record)
+    elif record.kind == HIDDEN:
+        on_page_part_stored(db, record)
+    elif record.kind == RELAYED:
+        _store_relayed(db, row, near)
+    elif record.kind in ABOUT_KINDS:
+        add_remark(db, row.rowid, record)
+        if isinstance(body, Comment | Rating | Share) and not is_recognised_part(record):
+            queue_arrivals(db, [row.rowid])
+    else:
+        db.execute("UPDATE record SET shown = 1 WHERE rowid = ?", (row.rowid,))
+    return IngestOutcome(IngestStatus.ADDED, row.rowid, removed_count=removed_count)
+
+
+def _add_device(db: sqlite3.Connection, record: Record, body: Device) -> None:
+    # The earliest record is passed on, since releases up to 0.6 refuse one from the future.
+    db.execute(
+        "INSERT INTO device (device, author, record) VALUES (?1, ?2, ?3) ON CONFLICT (device)"
+        " DO UPDATE SET record = ?3 WHERE ?4 < (SELECT time FROM record WHERE id = device.record)",
+        (body.device, record.author, record.id, record.time),
+    )
+
+
+def _store_relayed(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> None:
+    """Store a relayed remark, if the item's owner relayed it."""
+    record = row.record
+    if owner_of(db, record.item_id) != record.author:
+        return
+    relayed = open_relay_cached(record.block)
+    if relayed is None or is_void(db, relayed.remark):
+        return
+    if refusal_if_retracted(db, relayed.remark) is None:
+        _store_inner(db, relayed.remark, row, near)
 
 
 __all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

@@ -1,4 +1,7 @@
-"""Insertion of the table rows for admitted records, one or many. A new index needs a line here."""
+"""Insertion of the table rows for admitted records, one or many. A new index needs a line here.
+
+`insert_records` writes the rows that all kinds of records have. `index_versions` then adds those of items.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from collections.abc import Collection, Sequence
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import record_period
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Payload, Record
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
@@ -28,15 +31,15 @@ from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, add_version, refresh_item
 from pknd.storage.store.rows import insert_rows, select_in
-from pknd.storage.store.sources.shared_feeds import (
-    adopt_feed_entry,
-)
+from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
 
 _INSERT_RECORD = (
     "INSERT INTO record (rowid, id, author, time, kind, scope, period, wire, inner, item, audience, expires,"
     f" received, understood, head, shown, block, {FIELD_COLUMNS})"
 )
 _RECORD_COLUMN_COUNT = 17 + len(RecordFields._fields)
+
+_PeriodKey = tuple[bytes, AuthorId, int]  # scope, author, period
 
 
 @value_class
@@ -59,58 +62,30 @@ class NewRow:
 
 
 def next_rowid(db: sqlite3.Connection) -> int:
+    """Return the first unused rowid of the table `record`."""
     return int(db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0])
 
 
 def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
     """Insert records of any kind, and update the indexes and sums that all kinds share."""
     values = []
-    records_by_period = defaultdict[tuple[bytes, AuthorId, int], list[Record]](list)
+    records_by_period = defaultdict[_PeriodKey, list[Record]](list)
     for row in rows:
-        record, period = row.record, record_period(row.record)
-        item = record.item_id if record.is_item else record.item
-        record_columns = (row.rowid, record.id, record.author, record.time, record.kind)
-        storage_columns = (
-            row.scope,
-            period,
-            row.wire,
-            row.inner,
-            item,
-            record.audience,
-            record.expires,
-            row.received,
-        )
-        values.append(
-            (
-                *record_columns,
-                *storage_columns,
-                record.understood,
-                row.head,
-                row.head,
-                record.block,
-                *fields_of(record),
-            )
-        )
+        record = row.record
+        period = record_period(record)
+        values.append(_column_values(row, period))
         if row.wire:
             records_by_period[row.scope, record.author, period].append(record)
     insert_rows(db, _INSERT_RECORD, _RECORD_COLUMN_COUNT, values)
+
     index_named_ids(db, [(row.rowid, row.record) for row in rows if row.inner is None])
     replaced = [(old, row.rowid) for row in rows for old in row.record.replaces]
     insert_rows(db, "INSERT OR IGNORE INTO replaced (old, record)", 2, replaced)
     for key, records in records_by_period.items():
-        add_to_sum(
-            db,
-            PeriodRow(*key),
-            [record.id for record in records],
-            sum(len(record.block) for record in records),
-        )
-    for row in rows:
-        if row.wire and row.record.kind in DELETION_KINDS:
-            track_public_deletion(db, row.rowid, row.record)
-    if inner_records := [(row.rowid, row.record) for row in rows if not row.wire]:
-        track_new_records(db, inner_records)
-        for _, record in inner_records:
-            record_copies_receipt(db, record)
+        ids = [record.id for record in records]
+        size = sum(len(record.block) for record in records)
+        add_to_sum(db, PeriodRow(*key), ids, size)
+    _track_deliveries(db, rows)
 
 
 def index_versions(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]) -> None:
@@ -119,38 +94,86 @@ def index_versions(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collect
     queue_arrivals(db, [row.rowid for row in rows])
     index_links(db, items)
     index_names(db, items)
-    _add_payloads(
-        db, [(row, item.payload) for row, (_, item) in zip(rows, items, strict=True) if item.payload]
+    _add_payloads(db, rows, items)
+    _add_new_items(db, [row for row in rows if row.head])
+    _advance_items(db, rows, near)
+    index_audience_changes(db, items)
+    tags = [(tag.casefold(), rowid) for rowid, item in items for tag in item.tags]
+    insert_rows(db, "INSERT INTO tag (tag, record)", 2, tags, suffix="ON CONFLICT DO NOTHING")
+
+
+def _column_values(row: NewRow, period: int) -> tuple[object, ...]:
+    """List a row's values in the order of `_INSERT_RECORD`."""
+    record = row.record
+    item = record.item_id if record.is_item else record.item
+    return (
+        row.rowid,
+        record.id,
+        record.author,
+        record.time,
+        record.kind,
+        row.scope,
+        period,
+        row.wire,
+        row.inner,
+        item,
+        record.audience,
+        record.expires,
+        row.received,
+        record.understood,
+        row.head,
+        row.head,  # shown
+        record.block,
+        *fields_of(record),
     )
-    if new_heads := [row for row in rows if row.head]:
-        put_new_items(db, [(row.rowid, row.record, body_of(row.record)) for row in new_heads])
-        add_documents(
-            db, [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in new_heads]
-        )
+
+
+def _track_deliveries(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
+    """Update the list of the user's records that wait for a receipt."""
+    for row in rows:
+        if row.wire and row.record.kind in DELETION_KINDS:
+            track_public_deletion(db, row.rowid, row.record)
+    inner_records = [(row.rowid, row.record) for row in rows if not row.wire]
+    if inner_records:
+        track_new_records(db, inner_records)
+        for _, record in inner_records:
+            record_copies_receipt(db, record)
+
+
+def _add_new_items(db: sqlite3.Connection, heads: Sequence[NewRow]) -> None:
+    """Write the state and the search index of items that have only one version."""
+    if not heads:
+        return
+    put_new_items(db, [(row.rowid, row.record, body_of(row.record)) for row in heads])
+    documents = [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in heads]
+    add_documents(db, documents)
+
+
+def _advance_items(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]) -> None:
     for row in rows:
         if not row.complete:
             adopt_feed_entry(db, row.record)
         if row.record.item is not None:
             add_version(db, row.record.id, near, row.text)
         elif not row.head:
-            refresh_item(
-                db, row.record.id, near, stems_by_row={} if row.text is None else {row.rowid: row.text}
-            )
-    index_audience_changes(db, items)
-    tags = [(tag.casefold(), rowid) for rowid, item in items for tag in item.tags]
-    insert_rows(db, "INSERT INTO tag (tag, record)", 2, tags, suffix="ON CONFLICT DO NOTHING")
+            stems_by_row = {} if row.text is None else {row.rowid: row.text}
+            refresh_item(db, row.record.id, near, stems_by_row=stems_by_row)
 
 
-def _add_payloads(db: sqlite3.Connection, payloads: Sequence[tuple[NewRow, Payload]]) -> None:
+def _add_payloads(db: sqlite3.Connection, rows: Sequence[NewRow], items: Sequence[tuple[int, Item]]) -> None:
+    """Insert the new payloads in one statement, and then each duplicate by itself."""
+    payloads = [(row, item.payload) for row, (_, item) in zip(rows, items, strict=True) if item.payload]
     cids = sorted({payload.cid for _, payload in payloads})
     known_cids = {cid for (cid,) in select_in(db, "SELECT DISTINCT cid FROM payload WHERE cid IN", cids)}
-    new_payloads: list[tuple[int, Cid, int, bool]] = []
-    duplicates = new_payloads.copy()
+    new_payloads = []
+    duplicates = []
     for row, payload in payloads:
-        (duplicates if payload.cid in known_cids else new_payloads).append(
-            (row.rowid, payload.cid, payload.size, row.complete)
-        )
-        known_cids.add(payload.cid)
+        values = (row.rowid, payload.cid, payload.size, row.complete)
+        if payload.cid in known_cids:
+            duplicates.append(values)
+        else:
+            new_payloads.append(values)
+            known_cids.add(payload.cid)
     insert_rows(db, "INSERT INTO payload (record, cid, size, complete)", 4, new_payloads)
     for duplicate in duplicates:
         _add_duplicate_payload(db, *duplicate)
@@ -165,9 +188,10 @@ def _add_duplicate_payload(
         "SELECT record, complete FROM payload WHERE cid = ? AND size = ? ORDER BY complete DESC LIMIT 1",
         (cid, size),
     ).fetchone()
+    is_complete_elsewhere = existing is not None and existing[1]
     db.execute(
         "INSERT INTO payload (record, cid, size, complete) VALUES (?, ?, ?, ?)",
-        (rowid, cid, size, is_complete or (existing is not None and existing[1])),
+        (rowid, cid, size, is_complete or is_complete_elsewhere),
     )
     if existing is not None:
         # Share the blocks, so that readers of the new version may fetch them.
