@@ -1,7 +1,7 @@
 """Second pass of an import: files become records, batch after batch.
 
 Three batches are in progress at a time. One is analysed, the one before it is signed, and the one before that
-is stored.
+is stored. `BatchWriter.write` drives these steps, and `signing_order` decides the order of the files.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ import sqlite3
 from collections import deque
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from dataclasses import field, replace
-from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
@@ -42,8 +42,13 @@ from pknd.transfer.importing.scan import ImportScan, describe_failure
 BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
+"""A batch takes no further file once its files have this size."""
 _MAX_UNGROUPED_FILES = 3
 """A team's home page lists up to this many imported files one by one."""
+
+
+_Drafts = dict[int, tuple[UnsignedVersion, str | None]]
+"""Drafts by file number, each with an optional notice for the user."""
 
 
 @dataclass(slots=True)
@@ -58,14 +63,10 @@ class WriteProgress:
 
 @dataclass(frozen=True, slots=True)
 class _DraftedBatch:
-    """Batch whose analysis has begun. Contents and drafts are keyed by file number.
+    """Batch whose analysis has begun. `analyses` yields one result for each draft, in their order."""
 
-    A draft may come with a notice for the user.
-    """
-
-    parsed: dict[int, ParsedContent]
-    drafts: dict[int, tuple[UnsignedVersion, str | None]]
-    analysed: Iterator[TextAnalysis]
+    drafts: _Drafts
+    analyses: Iterator[TextAnalysis]
 
 
 class BatchWriter:
@@ -99,7 +100,6 @@ class BatchWriter:
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files, and yield progress. A full volume stops the writing, and stored files stay."""
         plans = self._plans
-        progress = self.progress
         if not plans:
             return
         batches = await asyncio.to_thread(self._split_into_batches)
@@ -113,12 +113,8 @@ class BatchWriter:
                 signed_drafts = await asyncio.to_thread(self._sign_batch, drafted)
                 if store_task is not None:
                     await store_task
-                    yield Progress(len(progress.stored), len(plans), format_path(plans[batch[0]].file.path))
-                if self._import_id is None and any(
-                    signed.draft.item is None for signed in signed_drafts.values()
-                ):
-                    begin = partial(begin_import, began=self._env.now(), paths=roots)
-                    self._import_id = await self._env.store.write(begin)
+                    yield Progress(len(self.progress.stored), len(plans), self._shown_path(batch[0]))
+                await self._begin_import_if_needed(signed_drafts, roots)
                 store_task = asyncio.ensure_future(self._store_batch(signed_drafts))
             if store_task is not None:
                 await store_task
@@ -128,10 +124,7 @@ class BatchWriter:
                 raise
             if store_task is not None:
                 await asyncio.gather(store_task, return_exceptions=True)
-            for number, plan in plans.items():
-                if number not in progress.stored and number not in progress.failed:
-                    progress.failed[number] = describe_failure(plan.file.path, _volume_full_error(error))
-            progress.is_volume_full = True
+            self._fail_remaining_files(error)
         finally:
             if store_task is not None:
                 # Finish the batch that is being stored, even if the caller has stopped listening.
@@ -149,99 +142,139 @@ class BatchWriter:
             size += files[number].size
         return batches
 
+    async def _begin_import_if_needed(
+        self, signed_drafts: Mapping[int, SignedDraft], roots: Sequence[Path]
+    ) -> None:
+        """Record this import in the store, before its first new item."""
+        if self._import_id is None and _new_item_ids(signed_drafts):
+            now = self._env.now()
+            self._import_id = await self._env.store.write(lambda db: begin_import(db, began=now, paths=roots))
+
+    def _fail_remaining_files(self, error: DomainError) -> None:
+        progress = self.progress
+        for number in self._plans:
+            if number not in progress.stored and number not in progress.failed:
+                self._fail_file(number, _volume_full_error(error))
+        progress.is_volume_full = True
+
+    def _fail_file(self, number: int, error: DomainError) -> None:
+        self.progress.failed[number] = describe_failure(self._plans[number].file.path, error)
+
+    def _shown_path(self, number: int) -> str:
+        return format_path(self._plans[number].file.path)
+
+    # Drafting
+
     def _draft_batch(self, batch: Sequence[int]) -> _DraftedBatch:
-        """Draft the next versions of some files, and begin their analysis; blocking."""
-        scan = self._scan
-        store = self._env.store
+        """Draft the next versions of some files, and begin their analysis. Blocking."""
         lang = self._publisher.default_lang
-        parsed = {}
+        contents = self._read_contents(batch)
+        drafts = self._env.store.read_blocking(lambda db: self._draft_versions(db, contents, lang))
+        analysis_inputs = []
+        for number, (draft, _) in list(drafts.items()):
+            try:
+                analysis_inputs.append(analysis_input_of(draft.content, lang))
+            except DomainError as error:
+                self.progress.failed[number] = describe_failure(self._scan.path(number), error)
+                del drafts[number]
+        return _DraftedBatch(drafts, self._pool.analyse(analysis_inputs))
+
+    def _read_contents(self, batch: Sequence[int]) -> dict[int, ParsedContent]:
+        """Return the contents of a batch's files, and report those that cannot be read. Blocking."""
+        scan = self._scan
+        contents = {}
         for number in batch:
             plan = self._plans[number]
             path = scan.path(number)
             try:
                 content = self._publisher.with_media_details(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
-                is_tagged = is_new_file and number not in self._folder_plan.without_folder_names
-                parsed[number] = scan.vault_folders.with_folder_tag(path, content) if is_tagged else content
+                if is_new_file and number not in self._folder_plan.without_folder_names:
+                    content = scan.vault_folders.with_folder_tag(path, content)
+                contents[number] = content
             except DomainError as error:
                 self.progress.failed[number] = describe_failure(path, error)
-        drafts = store.read_blocking(
-            lambda db: {
-                number: draft_file_version(
-                    db, store.files, self._plans[number], content, self._publisher.people, default_lang=lang
-                )
-                for number, content in parsed.items()
-            }
-        )
-        wordings = []
-        for number, (draft, _) in list(drafts.items()):
-            try:
-                wordings.append(analysis_input_of(draft.content, lang))
-            except DomainError as error:
-                self.progress.failed[number] = describe_failure(scan.path(number), error)
-                del drafts[number]
-        analysed = self._pool.analyse(wordings)
-        return _DraftedBatch(parsed, drafts, analysed)
+        return contents
+
+    def _draft_versions(
+        self, db: sqlite3.Connection, contents: Mapping[int, ParsedContent], lang: str
+    ) -> _Drafts:
+        files = self._env.store.files
+        return {
+            number: draft_file_version(
+                db, files, self._plans[number], content, self._publisher.people, default_lang=lang
+            )
+            for number, content in contents.items()
+        }
+
+    # Signing
 
     def _sign_batch(self, batch: _DraftedBatch) -> dict[int, SignedDraft]:
-        """Sign a batch; blocking."""
-        scan = self._scan
-        progress = self.progress
+        """Sign a batch, and report the files that cannot be signed. Blocking."""
         signed_drafts: dict[int, SignedDraft] = {}
-        for (number, (draft, notice)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
-            path = self._plans[number].file.path
-            handle = self._handles.pop(number, None)
-            targets = link_targets(scan, number, self._link_handle_for)
-            draft = with_source_hash(draft.with_fields(path=self._folder_plan.paths.get(number)))
-            if self.batch_id and draft.item is None and name_in(draft.audience):
-                draft = replace(draft, batch=self.batch_id)
-            if targets or handle or self._keep_metadata:
-                draft = replace(draft, targets=targets, keep_metadata=self._keep_metadata).with_fields(
-                    handle=handle
-                )
-            is_converted = scan.converted.conversions.is_page(scan.path(number))
-            kind = draft.parsed.kind
-            if (self._plans[number].as_page and kind is ItemKind.NOTE) or (
-                is_converted and kind is ItemKind.FILE
-            ):
-                draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
-            if team_file := scan.team_files.by_path.get(scan.path(number)):
-                draft = replace(draft, is_attached=team_file.attached and draft.item is None)
-            elif (
-                draft.item is None
-                and not is_converted
-                and (
-                    scan.files[number].rules.embedding_audiences
-                    or scan.sites.is_table_of_contents(scan.path(number))
-                )
-            ):
-                draft = replace(draft, is_attached=True)
+        for (number, (draft, notice)), analysis in zip(batch.drafts.items(), batch.analyses, strict=True):
+            draft = self._with_import_fields(number, draft)
+            draft = self._with_kind_and_attachment(number, draft)
             try:
-                signed = self._publisher.sign_analysed(draft, analysed)
+                signed = self._publisher.sign_analysed(draft, analysis)
             except DomainError as error:
-                progress.failed[number] = describe_failure(path, error)
+                self._fail_file(number, error)
                 continue
-            if number in scan.linked:
-                scan.items[number] = signed.record.item_id
+            if number in self._scan.linked:
+                self._scan.items[number] = signed.record.item_id
             signed_drafts[number] = signed
-            # The hidden parts of a document are found only now, and matter only if it is shared.
-            new_warnings = [
-                warning for warning in draft.parsed.warnings if warning not in scan.files[number].notices
-            ]
-            notices = (
-                notice,
-                draft.parsed.missing_text,
-                *(() if draft.audience == PRIVATE else new_warnings),
-            )
-            progress.notes += [FileNote(format_path(path), message) for message in notices if message]
+            self._report_notices(number, draft, notice)
         self._publisher.check_room(list(signed_drafts.values()))
         return signed_drafts
+
+    def _with_import_fields(self, number: int, draft: UnsignedVersion) -> UnsignedVersion:
+        """Add what only the whole import knows: the file's folder, batch, link targets and handle."""
+        handle = self._handles.pop(number, None)
+        targets = link_targets(self._scan, number, self._link_handle_for)
+        draft = draft.with_fields(path=self._folder_plan.paths.get(number))
+        draft = with_source_hash(draft)
+        if self.batch_id and draft.item is None and name_in(draft.audience):
+            draft = replace(draft, batch=self.batch_id)
+        if targets or handle or self._keep_metadata:
+            draft = replace(draft, targets=targets, keep_metadata=self._keep_metadata)
+            draft = draft.with_fields(handle=handle)
+        return draft
+
+    def _with_kind_and_attachment(self, number: int, draft: UnsignedVersion) -> UnsignedVersion:
+        """Decide whether a file becomes a page, and whether it is only an attachment."""
+        scan = self._scan
+        path = scan.path(number)
+        is_converted = scan.converted.conversions.is_page(path)
+        is_note_as_page = self._plans[number].as_page and draft.parsed.kind is ItemKind.NOTE
+        is_file_as_page = is_converted and draft.parsed.kind is ItemKind.FILE
+        if is_note_as_page or is_file_as_page:
+            draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
+
+        is_new = draft.item is None
+        team_file = scan.team_files.by_path.get(path)
+        if team_file:
+            return replace(draft, is_attached=team_file.attached and is_new)
+        if not is_new or is_converted:
+            return draft
+        if scan.files[number].rules.embedding_audiences or scan.sites.is_table_of_contents(path):
+            return replace(draft, is_attached=True)
+        return draft
+
+    def _report_notices(self, number: int, draft: UnsignedVersion, notice: str | None) -> None:
+        messages = [notice, draft.parsed.missing_text]
+        # The hidden parts of a document are found only now, and matter only if it is shared.
+        if draft.audience != PRIVATE:
+            reported = self._scan.files[number].notices
+            messages += [warning for warning in draft.parsed.warnings if warning not in reported]
+        self.progress.notes += [FileNote(self._shown_path(number), text) for text in messages if text]
 
     def _link_handle_for(self, number: int) -> bytes:
         """Return the random handle by which links name a file that is not an item yet."""
         if number not in self._plans:
             return NOWHERE
         return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
+
+    # Storing
 
     async def _store_batch(self, signed_drafts: dict[int, SignedDraft]) -> None:
         """Store a batch, and record that its new items belong to this import."""
@@ -250,40 +283,38 @@ class BatchWriter:
 
         def on_refused(version: SignedDraft, error: DomainError) -> None:
             number = next(number for number, signed in signed_drafts.items() if signed is version)
-            self.progress.failed[number] = describe_failure(self._plans[number].file.path, error)
-            if signed_drafts.pop(number).draft.item is None:
+            self._fail_file(number, error)
+            del signed_drafts[number]
+            if version.draft.item is None:
                 self._scan.items.pop(number, None)
 
         def in_transaction(db: sqlite3.Connection) -> None:
             if self._import_id is not None:
-                add_imported_items(
-                    db,
-                    self._import_id,
-                    [signed.record.id for signed in signed_drafts.values() if signed.draft.item is None],
-                )
+                add_imported_items(db, self._import_id, _new_item_ids(signed_drafts))
 
         await self._publisher.commit(
             list(signed_drafts.values()), in_transaction=in_transaction, on_refused=on_refused
         )
         self.progress.stored.update(signed_drafts)
-        if updates := {
+        await self._merge_forks(signed_drafts)
+
+    async def _merge_forks(self, signed_drafts: Mapping[int, SignedDraft]) -> None:
+        """Merge each stored update with the edits that were made beside it."""
+        updates = {
             number: signed.record for number, signed in signed_drafts.items() if signed.draft.item is not None
-        }:
-            forked = await self._env.store.read(
-                lambda db: [
-                    number
-                    for number, record in updates.items()
-                    if len(state_of(db, record.item_id).heads) > 1
-                ]
-            )
-            for number in forked:
-                if message := await merge_with_edits(self._env, self._publisher, updates[number].id):
-                    self.progress.notes.append(FileNote(format_path(self._plans[number].file.path), message))
+        }
+        if not updates:
+            return
 
+        def find_forked(db: sqlite3.Connection) -> list[int]:
+            return [
+                number for number, record in updates.items() if len(state_of(db, record.item_id).heads) > 1
+            ]
 
-def _volume_full_error(error: DomainError) -> DomainError:
-    """Build the error to report for each file that was not imported because the volume is full."""
-    return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
+        for number in await self._env.store.read(find_forked):
+            message = await merge_with_edits(self._env, self._publisher, updates[number].id)
+            if message:
+                self.progress.notes.append(FileNote(self._shown_path(number), message))
 
 
 def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
@@ -292,22 +323,22 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     An item's id is the digest of its first version. Notes that link in a cycle must use handles instead,
     which earlier releases do not read. This order needs few of them.
     """
-    pending_targets = {
-        number: {target for target in targets if target in links and target != number}
-        for number, targets in links.items()
-        if targets
-    }
+    pending_targets: dict[int, set[object]] = {}
     linked_by: dict[object, list[int]] = {}
-    for number, targets in pending_targets.items():
-        for target in targets:
+    for number, targets in links.items():
+        if not targets:
+            continue
+        pending_targets[number] = {target for target in targets if target in links and target != number}
+        for target in pending_targets[number]:
             linked_by.setdefault(target, []).append(number)
+
     # Break a cycle at the file that most others link to.
-    most_linked = sorted(
-        (number for number in pending_targets if number in linked_by), key=lambda n: (-len(linked_by[n]), n)
-    )
+    candidates = [number for number in pending_targets if number in linked_by]
+    candidates.sort(key=lambda number: (-len(linked_by[number]), number))
+    cycle_breakers = iter(candidates)
+
     ready = deque(number for number in links if not pending_targets.get(number))
-    ordered: dict[int, None] = {}
-    cycle_breakers = iter(most_linked)
+    ordered: dict[int, None] = {}  # a set that keeps its order
     while len(ordered) < len(links):
         if not ready:
             ready.append(next(number for number in cycle_breakers if number not in ordered))
@@ -320,3 +351,12 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
             if not pending_targets[dependant] and dependant not in ordered:
                 ready.append(dependant)
     return list(ordered)
+
+
+def _new_item_ids(signed_drafts: Mapping[int, SignedDraft]) -> list[Cid]:
+    return [signed.record.id for signed in signed_drafts.values() if signed.draft.item is None]
+
+
+def _volume_full_error(error: DomainError) -> DomainError:
+    """Build the error to report for each file that was not imported because the volume is full."""
+    return DomainError(error.code, "not imported, the volume is full", "free some space and import again")
