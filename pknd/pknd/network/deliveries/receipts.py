@@ -1,4 +1,8 @@
-"""Receipts for the user's records, which connected peers give on request (SPEC, Keeping, Receipts)."""
+"""Receipts for the user's records, which connected peers give on request (SPEC, Keeping, Receipts).
+
+Each connection has a loop that lists the pending records, asks the peer for receipts, and stores them.
+`Receipts.answer` is the other side of that request.
+"""
 
 from __future__ import annotations
 
@@ -7,9 +11,10 @@ import sqlite3
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import AuthorId, dag_cbor_cid
+from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
@@ -46,6 +51,13 @@ _ON_OWN_DEVICES_ONLY = {
 """Pairs of a stage and an own device's receipt which show that only the user's devices have a record."""
 
 
+class _Backlog(NamedTuple):
+    """Number of records that a peer was last asked for, and since when it has been that many."""
+
+    size: int
+    since: int
+
+
 class Receipts:
     """Service that asks connected peers to confirm the user's records, and answers their requests."""
 
@@ -57,28 +69,28 @@ class Receipts:
         self._may_see = may_see
         self._wakeups: dict[Connection, Wakeup] = {}
         self._now = env.now
-        self._unconfirmed: dict[Connection, tuple[int, int]] = {}
-        """The number of records that each peer was last asked for, and since when it has been that many."""
+        self._backlogs: dict[Connection, _Backlog] = {}
 
     def find_stalled_readers(self) -> dict[AuthorId, int]:
         """Return the connected people who have long confirmed no pending record, each with its start."""
         return {
-            connection.peer.author: since
-            for connection, (count, since) in self._unconfirmed.items()
-            if count and self._now() - since > _STALLED_MS
+            connection.peer.author: backlog.since
+            for connection, backlog in self._backlogs.items()
+            if backlog.size and self._now() - backlog.since > _STALLED_MS
         }
 
     @asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
         """Ask a peer for receipts while it is connected."""
-        wakeup = self._wakeups[connection] = self._store.changes.wakeup(Topic.UNDELIVERED, Topic.PEOPLE)
+        wakeup = self._store.changes.wakeup(Topic.UNDELIVERED, Topic.PEOPLE)
+        self._wakeups[connection] = wakeup
         tasks = Tasks()
         tasks.begin(self._poll_receipts(connection, wakeup))
         try:
             yield
         finally:
             del self._wakeups[connection]
-            self._unconfirmed.pop(connection, None)
+            self._backlogs.pop(connection, None)
             await tasks.stop()
 
     def retry_now(self, only_connection: Connection | None = None) -> None:
@@ -91,76 +103,70 @@ class Receipts:
         """Ask all connected peers for receipts now, and wait at most `seconds`."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await asyncio.gather(*map(self._collect_receipts, self._wakeups))
+                await asyncio.gather(*(self._collect_receipts(connection) for connection in self._wakeups))
 
     async def answer(self, connection: Connection, request: m.Arrived) -> m.Holds:
         """Tell an author which of their records this machine has stored."""
         author = connection.peer.author
-
-        def receipt_for(holding: ReceiptState | None) -> m.Receipt:
-            if holding is None or not self._may_see(connection, holding.scope):
-                return m.Receipt.MISSING
-            if (
-                author != self._people.view.me
-                or not holding.is_current
-                or holding.stage == DeliveryStage.UNKNOWN
-            ):
-                return m.Receipt.HELD
-            return m.Receipt.DELIVERED if holding.stage is None else m.Receipt.WAITING
-
-        holdings = await self._store.read(
+        states = await self._store.read(
             lambda db: [deliveries.receipt_state_of(db, cid, author) for cid in request.ids]
         )
-        return m.Holds(bytes(map(receipt_for, holdings)))
+        return m.Holds(bytes(self._receipt_for(connection, state) for state in states))
+
+    def _receipt_for(self, connection: Connection, state: ReceiptState | None) -> m.Receipt:
+        if state is None or not self._may_see(connection, state.scope):
+            return m.Receipt.MISSING
+        # Only the user's own devices learn whether the record has reached another person.
+        if connection.peer.author != self._people.view.me:
+            return m.Receipt.HELD
+        if not state.is_current or state.stage == DeliveryStage.UNKNOWN:
+            return m.Receipt.HELD
+        return m.Receipt.DELIVERED if state.stage is None else m.Receipt.WAITING
 
     async def _poll_receipts(self, connection: Connection, wakeup: Wakeup) -> None:
+        """Ask a peer after each change, and at growing intervals while records are pending."""
         backoff = _FIRST_RETRY_SECONDS
         while True:
             await asyncio.sleep(_GATHER_SECONDS)
             pending_count = await self._collect_receipts(connection)
-            if pending_count != self._unconfirmed.get(connection, (0, 0))[0]:
-                self._unconfirmed[connection] = pending_count, self._now()
+            if pending_count != self._backlogs.get(connection, _Backlog(0, 0)).size:
+                self._backlogs[connection] = _Backlog(pending_count, self._now())
             await asyncio.sleep(pending_count * _PAUSE_SECONDS_PER_RECORD)
-            is_woken = await wakeup.wait(backoff if pending_count else None)
+            timeout = backoff if pending_count else None
+            is_woken = await wakeup.wait(timeout)
             backoff = _FIRST_RETRY_SECONDS if is_woken else min(2 * backoff, _MAX_RETRY_SECONDS)
 
     async def _collect_receipts(self, connection: Connection) -> int:
         """Ask a peer for the receipts that it could give, and return the number of records asked about."""
         view = self._people.view
         peer = connection.peer.author
-
-        def list_pending(db: sqlite3.Connection) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
-            audiences = deliveries.pending_audiences(db)
-            peer_audiences = [
-                audience for audience in audiences if peer == view.me or peer in recipients(view, audience)
-            ]
-            public = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in peer_audiences else []
-            return deliveries.pending_deliveries(db, peer_audiences) if peer_audiences else [], public
-
-        waiting, public = await self._store.read(list_pending) if peer in view.neighbours else ([], [])
+        if peer not in view.neighbours:
+            return 0
+        is_own_device = peer == view.me
+        sealed, public = await self._store.read(lambda db: _list_pending(db, view, peer))
         try:
-            for part in slice_into_batches(waiting, m.MAX_IDS_PER_REQUEST):
-                await self._store_receipts(
-                    part, await self._request_receipts(connection, part), is_own_device=peer == view.me
-                )
+            for batch in slice_into_batches(sealed, m.MAX_IDS_PER_REQUEST):
+                receipts = await self._request_receipts(connection, batch)
+                await self._store_receipts(batch, receipts, is_own_device=is_own_device)
             # `arrived` is for sealed records only.
-            for part in slice_into_batches(public, m.MAX_IDS_PER_REQUEST):
-                await self._store_receipts(
-                    part, await self._probe_holdings(connection, part), is_own_device=peer == view.me
-                )
+            for batch in slice_into_batches(public, m.MAX_IDS_PER_REQUEST):
+                receipts = await self._probe_holdings(connection, batch)
+                await self._store_receipts(batch, receipts, is_own_device=is_own_device)
         except (ConnectionClosed, TimeoutError):
             pass  # The next round asks again.
         except DiskFull as error:
             log.failure("receipts.not_noted", error)
-        return len(waiting) + len(public)
+        return len(sealed) + len(public)
 
     async def _store_receipts(
         self, pending: Sequence[PendingDelivery], receipts: bytes, *, is_own_device: bool
     ) -> None:
+        # A copy on another device of the user is no delivery, but that device may know of one.
+        proof_of_delivery = m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD
         delivered = []
         copied = []
         for record, receipt in zip(pending, receipts, strict=False):
-            if receipt == (m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD):
+            if receipt == proof_of_delivery:
                 delivered.append(record.sealed_id)
             elif is_own_device and (record.stage, receipt) in _ON_OWN_DEVICES_ONLY:
                 copied.append(record.sealed_id)
@@ -172,7 +178,9 @@ class Receipts:
     async def _request_receipts(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         request = m.Arrived(tuple(record.sealed_id for record in pending))
         reply = await connection.request(request, timeout_s=_REPLY_SECONDS)
-        return reply.held if isinstance(reply, m.Holds) else await self._probe_holdings(connection, pending)
+        if isinstance(reply, m.Holds):
+            return reply.held
+        return await self._probe_holdings(connection, pending)
 
     async def _probe_holdings(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         """Derive receipts by asking which blocks a peer has, and fetching the records back from it.
@@ -190,21 +198,41 @@ class Receipts:
                 for delivery in candidates
             }
         )
-        confirmed: set[bytes] = set()
-        for part in slice_into_batches(
-            [cid for cids in blocks.values() for cid in cids], m.MAX_IDS_PER_REQUEST
-        ):
-            reply = await connection.request(m.Have(tuple(part)), timeout_s=_REPLY_SECONDS)
-            if isinstance(reply, m.Holds):
-                confirmed.update(cid for cid, is_stored in zip(part, reply.held, strict=False) if is_stored)
-        if complete_ids := tuple(sealed for sealed, cids in blocks.items() if confirmed.issuperset(cids)):
+        confirmed = await _probe_blocks(connection, [cid for cids in blocks.values() for cid in cids])
+        complete_ids = tuple(sealed_id for sealed_id, cids in blocks.items() if confirmed.issuperset(cids))
+        if complete_ids:
             async for records in fetch_records(connection, m.Fetch(complete_ids), timeout_s=_REPLY_SECONDS):
-                confirmed.update(map(dag_cbor_cid, records.blocks))
+                confirmed.update(dag_cbor_cid(block) for block in records.blocks)
         return bytes(record.sealed_id in confirmed for record in pending)
 
 
 def recipients(view: PeopleView, audience: str) -> frozenset[AuthorId]:
     """Return the people whose receipt counts."""
-    return (
-        view.neighbours - {view.me} if audience == PUBLIC_AUDIENCE else view.readers(audience)
-    ) - view.blocked
+    if audience == PUBLIC_AUDIENCE:
+        return view.neighbours - {view.me} - view.blocked
+    return view.readers(audience) - view.blocked
+
+
+def _list_pending(
+    db: sqlite3.Connection, view: PeopleView, peer: AuthorId
+) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
+    """List the sealed records and the public deletions for which a peer could give a receipt."""
+    audiences = [
+        audience
+        for audience in deliveries.pending_audiences(db)
+        if peer == view.me or peer in recipients(view, audience)
+    ]
+    if not audiences:
+        return [], []
+    public = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in audiences else []
+    return deliveries.pending_deliveries(db, audiences), public
+
+
+async def _probe_blocks(connection: Connection, cids: Sequence[Cid]) -> set[bytes]:
+    """Return those of the blocks that a peer says it has."""
+    confirmed: set[bytes] = set()
+    for batch in slice_into_batches(cids, m.MAX_IDS_PER_REQUEST):
+        reply = await connection.request(m.Have(tuple(batch)), timeout_s=_REPLY_SECONDS)
+        if isinstance(reply, m.Holds):
+            confirmed.update(cid for cid, is_stored in zip(batch, reply.held, strict=False) if is_stored)
+    return confirmed

@@ -1,10 +1,13 @@
-"""Reports on the user's writing that no other person is known to have."""
+"""Reports on the user's writing that no other person is known to have.
+
+`Deliveries` reports on all of it first, then on teams, and last on one record or page.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, Protocol
@@ -22,13 +25,13 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
 from pknd.network.deliveries.receipts import Receipts, recipients
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.deliveries import (
     DeliveryStage,
@@ -97,18 +100,48 @@ class Deliveries:
         self._network = network
         self._receipts = receipts
         self._counts: list[UndeliveredCounts] = []
-        self._counts_stamp = self._stage_stamp = -1
         self._team_stage: DeliveryStage | None = None
+        # A stamp is the store's count of changes at the time when a cached value was read.
+        self._counts_stamp = -1
+        self._stage_stamp = -1
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
         """Count the undelivered records by audience and stage. This reads the store only after a change."""
-        if (
-            stamp := self._store.changes.count(*_DELIVERY_TOPICS)
-        ) != self._counts_stamp and not self._store.is_damaged:
+        stamp = self._store.changes.count(*_DELIVERY_TOPICS)
+        if stamp != self._counts_stamp and not self._store.is_damaged:
             self._counts = await self._store.read(count_undelivered)
             self._counts_stamp = stamp
         groups = (self._describe_tally(row) for row in self._counts if self._has_readers(row.audience))
-        return tuple(filter(_count_records, groups))
+        return tuple(group for group in groups if _count_records(group))
+
+    async def flush_and_count(self) -> UndeliveredList:
+        """Give the mailboxes a moment to post records, then count the undelivered ones."""
+        groups = await self.undelivered()
+        if any(not group.online and group.stage != MAILBOX for group in groups):
+            await self._flush_mailboxes(None)
+        return UndeliveredList(await self.undelivered())
+
+    async def confirm_and_count(self) -> tuple[Undelivered, ...]:
+        """Ask connected readers for receipts if one request suffices, then count the undelivered records."""
+        groups = await self.undelivered()
+        record_count = sum(_count_records(group) for group in groups if group.online)
+        if 0 < record_count <= MAX_IDS_PER_REQUEST:
+            await self._receipts.ask_all(_RECEIPT_WAIT_SECONDS)
+        return await self.undelivered()
+
+    async def drain_before_shutdown(self) -> tuple[Undelivered, ...]:
+        """Wait a moment for the texts in transit, then count the undelivered records."""
+
+        async def is_sent() -> bool:
+            groups = await self.confirm_and_count()
+            return not any(group.online and _count_records(group) > group.files for group in groups)
+
+        # A damaged store must not keep the daemon from stopping. Every command reports the damage anyway.
+        with suppress(DomainError):
+            await self._mailboxes.flush()
+            await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
+            return await self.undelivered()
+        return ()
 
     async def alerts(self) -> list[Alert]:
         """Warn about connected friends who do not fetch the user's notes.
@@ -117,27 +150,14 @@ class Deliveries:
         """
         stalled = self._stalled_friends()
         view = self._people.view
-        if not stalled or not any(
-            group.audience == TRUSTED and group.pages for group in await self.undelivered()
-        ):
+        if not stalled:
+            return []
+        groups = await self.undelivered()
+        if not any(group.audience == TRUSTED and group.pages for group in groups):
             return []
         text = f"your newest notes were not fetched by {view.join_names(stalled)}, though you are connected"
         hint = "ask whether they trust you too and have free space; if not, they get a text when they open it"
         return [Alert("not-fetched", text, hint=hint, since=min(stalled.values()))]
-
-    def _stalled_friends(self) -> dict[AuthorId, int]:
-        trusted = self._people.view.trusted
-        return {
-            person: since
-            for person, since in self._receipts.find_stalled_readers().items()
-            if person in trusted
-        }
-
-    async def flush_and_count(self) -> UndeliveredList:
-        """Give the mailboxes a moment to post records, then count the undelivered ones."""
-        if any(not group.online and group.stage != MAILBOX for group in await self.undelivered()):
-            await self._flush_mailboxes(None)
-        return UndeliveredList(await self.undelivered())
 
     async def stage_in_teams(self) -> str | None:
         """Return the delivery stage of the user's records for teams, SAFE, FAILING, or None if unknown.
@@ -148,70 +168,31 @@ class Deliveries:
             return None
         if self._mailboxes.list_problems():
             return FAILING
-        if (stamp := self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)) != self._stage_stamp:
-            work = partial(pending_stage, audiences=self._people.view.circles)
-            self._team_stage = await self._store.read(work)
+        stamp = self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)
+        if stamp != self._stage_stamp:
+            teams = self._people.view.circles
+            self._team_stage = await self._store.read(lambda db: pending_stage(db, audiences=teams))
             self._stage_stamp = stamp
         if self._team_stage is not None:
             return _STAGE_NAMES.get(self._team_stage)
-        return None if await self._may_depend_on_former_member() else SAFE
-
-    async def _may_depend_on_former_member(self) -> bool:
-        """Tell whether a team has been silent since it lost a member, who may have given the only receipt."""
-        view = self._people.view
-        online = self._network.connected_authors()
-        offline_teams = {
-            team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
-        }
-
-        def work(db: sqlite3.Connection) -> bool:
-            last_seen = last_heard_times(db)
-            return any(
-                all(last_seen.get(person, 0) < change.time for person in offline_teams[change.circle])
-                for change in member_changes_after(db, 0)
-                if change.circle in offline_teams and not change.is_member
-            )
-
-        return any(view.circles[team].former for team in offline_teams) and await self._store.read(work)
-
-    async def confirm_and_count(self) -> tuple[Undelivered, ...]:
-        """Ask connected readers for receipts if one request suffices, then count the undelivered records."""
-        sizes = (_count_records(group) for group in await self.undelivered() if group.online)
-        if 0 < sum(sizes) <= MAX_IDS_PER_REQUEST:
-            await self._receipts.ask_all(_RECEIPT_WAIT_SECONDS)
-        return await self.undelivered()
-
-    async def drain_before_shutdown(self) -> tuple[Undelivered, ...]:
-        """Wait a moment for the texts in transit, then count the undelivered records."""
-
-        async def is_sent() -> bool:
-            return not any(
-                group.online and _count_records(group) > group.files
-                for group in await self.confirm_and_count()
-            )
-
-        # A damaged store must not keep the daemon from stopping. Every command reports the damage anyway.
-        with suppress(DomainError):
-            await self._mailboxes.flush()
-            await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
-            return await self.undelivered()
-        return ()
+        if await self._may_depend_on_former_member():
+            return None
+        return SAFE
 
     async def last_heard(self) -> tuple[LastHeard, ...]:
         """Return the most recently seen colleague of each team in which no colleague is online."""
         view = self._people.view
-        online = self._network.connected_authors()
-        offline_teams = {
-            team: people for team, people in view.colleagues.items() if online.isdisjoint(people)
-        }
-        last_seen = (
-            await self._store.read(last_heard_times) if offline_teams and not self._store.is_damaged else {}
-        )
-        return tuple(
-            LastHeard(audience_label(view, team), view.name(person)[0], last_seen[person])
-            for team, people in offline_teams.items()
-            if (person := max(last_seen.keys() & people, key=last_seen.__getitem__, default=None))
-        )
+        offline_teams = self._offline_teams(view)
+        if not offline_teams or self._store.is_damaged:
+            return ()
+        last_seen = await self._store.read(last_heard_times)
+        latest = []
+        for team, colleagues in offline_teams.items():
+            seen_colleagues = last_seen.keys() & colleagues
+            if seen_colleagues:
+                person = max(seen_colleagues, key=lambda colleague: last_seen[colleague])
+                latest.append(LastHeard(audience_label(view, team), view.name(person)[0], last_seen[person]))
+        return tuple(latest)
 
     async def status_of_record(self, record: str) -> Undelivered | None:
         """Report how far a new record has been delivered, or None if there is nothing to report.
@@ -220,18 +201,63 @@ class Deliveries:
         """
         read_stages = partial(delivery_stages, ids=[parse_cid(record)])
         stamp = self._store.changes.count(Topic.RECEIPTS)
-        if (rows := await self._store.read(read_stages)) and not self._is_online(audience := rows[0][2]):
-            await self._flush_mailboxes(audience)
+        rows = await self._store.read(read_stages)
+        if rows:
+            _, _, audience, _ = rows[0]
+            if not self._is_online(audience):
+                await self._flush_mailboxes(audience)
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             rows = await self._store.read(read_stages)
         for _, kind, audience, stage in rows:
             if self._has_readers(audience):
-                files = int(kind == "file")
-                comments = int(kind == "comment")
-                return self._describe_tally(
-                    UndeliveredCounts(audience, stage, 1 - files - comments, files, comments)
-                )
+                return self._describe_tally(_tally_of_record(kind, audience, stage))
         return await self._status_of_private(record)
+
+    async def stages_of_page(self, item: ItemDetail) -> PageStages:
+        """Return the delivery stages of a page's text, its files and the user's comments on it."""
+        # An edited comment keeps the id of its first wording.
+        own_comments = {
+            comment.edited or comment.time: comment.id for comment in item.comments if comment.own
+        }
+        if not self._counts and self._counts_stamp == self._store.changes.count(*_DELIVERY_TOPICS):
+            return _DELIVERED
+        may_have_own_records = own_comments or item.trust is Trust.SELF or item.versions > 1
+        if not may_have_own_records:
+            return _DELIVERED
+        return await self._store.read(lambda db: self._read_page_stages(db, item, own_comments))
+
+    def _read_page_stages(
+        self, db: sqlite3.Connection, item: ItemDetail, own_comments: Mapping[int, str]
+    ) -> PageStages:
+        heads = [parse_cid(head) for head in item.heads or (item.id,)]
+        file_ids = linked_files(db, heads[0])
+        text_stage = self._lowest_stage(db, heads)
+        files_stage = self._lowest_stage(db, file_ids)
+        comments = self._read_comment_stages(db, own_comments)
+        reason = self._explain_stage(db, heads[0], text_stage or files_stage)
+        return PageStages(_STAGE_NAMES.get(text_stage), _STAGE_NAMES.get(files_stage), comments, reason)
+
+    def _lowest_stage(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> int:
+        """Return the stage of the record that has got least far, or 0 if none waits for a receipt."""
+        stages = [stage for _, _, audience, stage in delivery_stages(db, ids) if self._has_readers(audience)]
+        return min(stages, default=0)
+
+    def _read_comment_stages(self, db: sqlite3.Connection, ids_by_time: Mapping[int, str]) -> dict[str, str]:
+        if not ids_by_time:
+            return {}
+        return {
+            ids_by_time[time]: _STAGE_NAMES[stage]
+            for time, audience, stage in comment_stages(db, ids_by_time)
+            if self._has_readers(audience)
+        }
+
+    def _explain_stage(self, db: sqlite3.Connection, version: Cid, stage: int) -> str | None:
+        """Return the reason why the mailbox takes a version no further, if there is one."""
+        stored = get_record(db, version) if stage else None
+        if stored is None:
+            return None
+        audience = stored.record.audience or ""
+        return self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
 
     async def _status_of_private(self, record: str) -> Undelivered | None:
         """Warn a user who may expect a mailbox to carry a private item to their other machine."""
@@ -240,60 +266,49 @@ class Deliveries:
         if reason is None or me in self._network.connected_authors():
             return None
 
-        def work(db: sqlite3.Connection) -> Undelivered | None:
+        def read_status(db: sqlite3.Connection) -> Undelivered | None:
             stored = get_record(db, parse_cid(record))
             removed = removed_devices(db)
-            machine_count = sum((me, device) not in removed for device in devices_of(db, me))
-            needs_warning = stored and stored.record.audience == "private" and machine_count > 1
-            return Undelivered("private", LOCAL, reason=reason) if needs_warning else None
+            machines = [device for device in devices_of(db, me) if (me, device) not in removed]
+            is_private = stored is not None and stored.record.audience == "private"
+            if is_private and len(machines) > 1:
+                return Undelivered("private", LOCAL, reason=reason)
+            return None
 
-        return await self._store.read(work)
+        return await self._store.read(read_status)
+
+    async def _may_depend_on_former_member(self) -> bool:
+        """Tell whether a team has been silent since it lost a member, who may have given the only receipt."""
+        view = self._people.view
+        offline_teams = self._offline_teams(view)
+        if not any(view.circles[team].former for team in offline_teams):
+            return False
+
+        def is_silent_since_departure(db: sqlite3.Connection) -> bool:
+            last_seen = last_heard_times(db)
+            for change in member_changes_after(db, 0):
+                if change.circle not in offline_teams or change.is_member:
+                    continue
+                if all(last_seen.get(person, 0) < change.time for person in offline_teams[change.circle]):
+                    return True
+            return False
+
+        return await self._store.read(is_silent_since_departure)
+
+    def _offline_teams(self, view: PeopleView) -> dict[str, Collection[AuthorId]]:
+        """Return the teams in which no colleague is connected, each with its colleagues."""
+        online = self._network.connected_authors()
+        return {team: people for team, people in view.colleagues.items() if online.isdisjoint(people)}
+
+    def _stalled_friends(self) -> dict[AuthorId, int]:
+        trusted = self._people.view.trusted
+        stalled_readers = self._receipts.find_stalled_readers()
+        return {person: since for person, since in stalled_readers.items() if person in trusted}
 
     async def _flush_mailboxes(self, circle: str | None) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(_MAILBOX_WAIT_SECONDS):
                 await self._mailboxes.flush(circle)
-
-    async def stages_of_page(self, item: ItemDetail) -> PageStages:
-        """Return the delivery stages of a page's text, its files and the user's comments on it."""
-        # An edited comment keeps the id of its first wording.
-        own_comments = {
-            comment.edited or comment.time: comment.id for comment in item.comments if comment.own
-        }
-        is_all_delivered = not self._counts and self._counts_stamp == self._store.changes.count(
-            *_DELIVERY_TOPICS
-        )
-        if is_all_delivered or not (own_comments or item.trust is Trust.SELF or item.versions > 1):
-            return _DELIVERED
-
-        def work(db: sqlite3.Connection) -> PageStages:
-            heads = [parse_cid(head) for head in item.heads or (item.id,)]
-            text, files = (
-                min(
-                    (
-                        stage
-                        for *_, audience, stage in delivery_stages(db, ids)
-                        if self._has_readers(audience)
-                    ),
-                    default=0,
-                )
-                for ids in (heads, linked_files(db, heads[0]))
-            )
-            comments = {
-                own_comments[time]: _STAGE_NAMES[stage]
-                for time, audience, stage in (comment_stages(db, own_comments) if own_comments else ())
-                if self._has_readers(audience)
-            }
-            head = get_record(db, heads[0]) if text or files else None
-            is_posted = (text or files) == DeliveryStage.MAILBOX
-            reason = (
-                self._mailboxes.explain_obstacle(head.record.audience or "", is_posted=is_posted)
-                if head
-                else None
-            )
-            return PageStages(_STAGE_NAMES.get(text), _STAGE_NAMES.get(files), comments, reason)
-
-        return await self._store.read(work)
 
     def _has_readers(self, audience: str) -> bool:
         """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
@@ -305,24 +320,35 @@ class Deliveries:
         person = only_member(audience)
         label = audience_label(view, audience) if person is None else view.name(person)[0]
         if not recipients(view, audience):
-            deletions = changes = 0
+            deletions = 0
+            changes = 0
         reason = self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
-        if audience == TRUSTED and pages and (stalled := self._stalled_friends()):
+        stalled = self._stalled_friends() if audience == TRUSTED and pages else {}
+        if stalled:
             reason = f"{view.join_names(stalled)} may have the title, but not the whole text"
         return Undelivered(
             label,
             _STAGE_NAMES[stage],
-            pages,
-            files,
-            comments,
-            self._is_online(audience),
-            deletions,
-            changes,
-            reason,
+            pages=pages,
+            files=files,
+            comments=comments,
+            online=self._is_online(audience),
+            deletions=deletions,
+            member_changes=changes,
+            reason=reason,
         )
 
     def _is_online(self, audience: str) -> bool:
         return not recipients(self._people.view, audience).isdisjoint(self._network.connected_authors())
+
+
+def _tally_of_record(kind: str, audience: str, stage: int) -> UndeliveredCounts:
+    """Count a single record as a file, a comment or a page."""
+    if kind == "file":
+        return UndeliveredCounts(audience, stage, pages=0, files=1, comments=0)
+    if kind == "comment":
+        return UndeliveredCounts(audience, stage, pages=0, files=0, comments=1)
+    return UndeliveredCounts(audience, stage, pages=1, files=0, comments=0)
 
 
 def _count_records(group: Undelivered) -> int:
