@@ -28,6 +28,8 @@ _MAX_SETTLED_ANSWERS = 4
 """Upper limit of the unchanged answers in a row that are needed to stop asking."""
 _MAX_EXTRA_NODES = 1
 """Extra nodes that a peer may get from unspent budget. More would gain little."""
+_STRANGER_DISTANCE = 99
+"""Distance by which a peer beyond the horizon is sorted."""
 
 
 @value_class
@@ -71,34 +73,32 @@ class FanOut:
     _asked: dict[DeviceId, AskedPeer] = field(default_factory=dict)
     _patience: Patience = field(default_factory=Patience)
     _unchanged: int = 0
+    """Answers in a row that left the top as it was."""
     _changes: int = 0
+    """Answers that changed the top."""
     _parts: int = 1
+    """Number of shares into which the budget is divided."""
     _nodes: int = 0
     """Nodes left in the budget."""
 
     def start(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
         """Start asking the candidates, with the local scores as a base."""
-        ordered = (
-            sorted(candidates, key=_candidate_sort_key)
-            if self.budget.hops > 0 and self.budget.nodes > 0
-            else []
-        )
+        ordered = []
+        if self.budget.hops > 0 and self.budget.nodes > 0:
+            ordered = sorted(candidates, key=_candidate_sort_key)
         self._waiting = [peer for peer in ordered if not peer.colleague]
-        colleagues = [peer for peer in ordered if peer.colleague and (peer.unknown or peer.confirms)]
-        del colleagues[MAX_COLLEAGUE_NODES:]
-        share = replace(self.budget, nodes=MAX_COLLEAGUE_NODES).divided(len(colleagues))
-        self._asked.update({peer.device: AskedPeer(peer, now) for peer in colleagues})
+        effects = self._ask_colleagues(ordered, now)
         self._parts = max(1, min(len(self._waiting), self.budget.nodes))
         self._nodes = self.budget.nodes
         self._patience.begin(now)
-        return [*(AskPeer(peer.device, share) for peer in colleagues), *self._advance(now)]
+        return effects + self._advance(now)
 
     def answered(
         self, device: DeviceId, scores: Mapping[Cid, float], now: float, *, more: bool = False
     ) -> list[Effect]:
         """Handle a peer's answer, scored locally. With `more`, one part of forwarded answers may follow."""
-        asked_peer = self._asked.get(device)
-        if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
+        asked_peer = self._pending_peer(device)
+        if asked_peer is None:
             return []
         self._patience.learn(asked_peer, now, more=more)
         asked_peer.parts += 1
@@ -107,18 +107,14 @@ class FanOut:
         else:
             asked_peer.state = State.ANSWERED
             self._patience.answers += 1
-        previous_top = self.top()
-        for cid, score in scores.items():
-            self.scores[cid] = max(score, self.scores.get(cid, 0.0))
-            self.sources.setdefault(cid, set()).add(device)
-        changed = self.top() != previous_top
-        self._changes += changed
-        if changed:
+        effects: list[Effect] = []
+        if self._merge_scores(device, scores):
+            self._changes += 1
             self._unchanged = 0
+            effects.append(TopChanged())
         elif asked_peer.parts == 1 and not asked_peer.candidate.colleague:
             # Count each peer once, so that one peer cannot end the query with several parts.
             self._unchanged += 1
-        effects: list[Effect] = [TopChanged()] if changed else []
         return effects + self._advance(now)
 
     def confirm(self, unconfirmed: Collection[AuthorId]) -> None:
@@ -130,16 +126,19 @@ class FanOut:
 
     def failed(self, device: DeviceId, now: float) -> list[Effect]:
         """Note that a peer left or refused. Another may take its slot."""
-        asked_peer = self._asked.get(device)
-        if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
+        asked_peer = self._pending_peer(device)
+        if asked_peer is None:
             return []
         asked_peer.state = State.FAILED
-        self._nodes += not asked_peer.candidate.colleague
+        if not asked_peer.candidate.colleague:
+            self._nodes += 1
         return self._advance(now)
 
     def tick(self, now: float) -> list[Effect]:
         """Handle timeouts."""
-        return [] if self.finished else self._advance(now)
+        if self.finished:
+            return []
+        return self._advance(now)
 
     def stop(self) -> list[Effect]:
         """End the query, at its deadline or at the asker's wish."""
@@ -153,7 +152,7 @@ class FanOut:
         pending = self._pending_peers()
         if self.finished or not pending:
             return None
-        times = map(self._patience.overdue_at, pending)
+        times = (self._patience.overdue_at(asked_peer) for asked_peer in pending)
         return min((time for time in times if time > now), default=now + NOBODY_YET_MS)
 
     def top(self) -> list[Cid]:
@@ -186,32 +185,62 @@ class FanOut:
     def _pending_peers(self) -> list[AskedPeer]:
         return [asked_peer for asked_peer in self._asked.values() if asked_peer.state is State.WAITED_FOR]
 
+    def _pending_peer(self, device: DeviceId) -> AskedPeer | None:
+        """Return the asked peer for a device, or None if the query is not waiting for its answer."""
+        asked_peer = self._asked.get(device)
+        if asked_peer is None or asked_peer.state is not State.WAITED_FOR or self.finished:
+            return None
+        return asked_peer
+
+    def _ask_colleagues(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
+        """Ask the colleagues who may add or confirm something. They have a budget of their own."""
+        colleagues = [peer for peer in candidates if peer.colleague and (peer.unknown or peer.confirms)]
+        del colleagues[MAX_COLLEAGUE_NODES:]
+        share = replace(self.budget, nodes=MAX_COLLEAGUE_NODES).divided(len(colleagues))
+        self._asked.update({peer.device: AskedPeer(peer, now) for peer in colleagues})
+        return [AskPeer(peer.device, share) for peer in colleagues]
+
+    def _merge_scores(self, device: DeviceId, scores: Mapping[Cid, float]) -> bool:
+        """Keep each document's best score, and tell whether the top changed."""
+        previous_top = self.top()
+        for cid, score in scores.items():
+            self.scores[cid] = max(score, self.scores.get(cid, 0.0))
+            self.sources.setdefault(cid, set()).add(device)
+        return self.top() != previous_top
+
     def _advance(self, now: float) -> list[Effect]:
+        """Ask more peers if slots are free, and finish if no answer is worth waiting for."""
         effects = self._ask_more_peers(now)
         if all(asked_peer.candidate.silences for asked_peer in self._pending_peers()):
             self.finished = True
             effects.append(Finished(complete=self.answers == self.asked))
         return effects
 
+    def _count_used_slots(self, now: float) -> int:
+        """Count the pending peers that are not overdue. Colleagues and unresponsive peers take no slot."""
+        used_slots = 0
+        for asked_peer in self._pending_peers():
+            takes_slot = not asked_peer.candidate.silences and not asked_peer.candidate.colleague
+            if takes_slot and now < self._patience.overdue_at(asked_peer):
+                used_slots += 1
+        return used_slots
+
     def _ask_more_peers(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
-        awaited = (asked_peer for asked_peer in self._pending_peers() if not asked_peer.candidate.silences)
-        on_time = sum(
-            now < self._patience.overdue_at(asked_peer)
-            for asked_peer in awaited
-            if not asked_peer.candidate.colleague
-        )
+        used_slots = self._count_used_slots(now)
         if self._unchanged >= _SETTLED_ANSWERS:
             self._waiting = [
                 candidate for candidate in self._waiting if self._is_worth_asking(candidate, now)
             ]
         for candidate in list(self._waiting):
             # No answer can make a peer with other authors needless, so it waits for no slot.
-            if self._nodes <= 0 or (on_time >= AT_ONCE and not candidate.knows_others):
+            must_wait = used_slots >= AT_ONCE and not candidate.knows_others
+            if self._nodes <= 0 or must_wait:
                 continue
             self._waiting.remove(candidate)
             self._asked[candidate.device] = AskedPeer(candidate, now)
-            on_time += not candidate.silences
+            if not candidate.silences:
+                used_slots += 1
             budget = self._budget_of(candidate)
             self._nodes -= 1 + budget.nodes
             effects.append(AskPeer(candidate.device, budget))
@@ -228,15 +257,18 @@ class FanOut:
         has_enough_hits = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
         if has_enough_hits and not candidate.knows_others:
             return Budget(0, even_share.bytes, 0)
+        nodes = max(even_share.nodes, self._extra_nodes_for(candidate))
+        return replace(even_share, nodes=min(nodes, self._nodes - 1))
+
+    def _extra_nodes_for(self, candidate: PeerCandidate) -> int:
+        """Return how many nodes a peer may ask even if its even share of the budget is less."""
+        if candidate.knows_others:
+            asked = (asked_peer.candidate for asked_peer in self._asked.values())
+            friends_with_others = [peer for peer in asked if peer.knows_others and not peer.colleague]
+            if len(friends_with_others) <= AT_ONCE:
+                return _MAX_EXTRA_NODES
         peers_left = max(1, min(len(self._waiting) + 1, self._nodes))
-        friends = (
-            asked_peer.candidate for asked_peer in self._asked.values() if not asked_peer.candidate.colleague
-        )
-        is_among_first = candidate.knows_others and sum(friend.knows_others for friend in friends) <= AT_ONCE
-        extra_nodes = (
-            _MAX_EXTRA_NODES if is_among_first else min(_MAX_EXTRA_NODES, self._nodes // peers_left - 1)
-        )
-        return replace(even_share, nodes=min(max(even_share.nodes, extra_nodes), self._nodes - 1))
+        return min(_MAX_EXTRA_NODES, self._nodes // peers_left - 1)
 
     def _is_worth_asking(self, candidate: PeerCandidate, now: float) -> bool:
         """Tell whether a peer may still change or confirm the top results after they have settled."""
@@ -252,11 +284,14 @@ class FanOut:
 
 
 def _candidate_sort_key(candidate: PeerCandidate) -> tuple[int, float, int, int, float, bytes]:
+    """Order peers: the responsive first, then the promising, those with news, the near and the fast."""
+    reasons_to_ask = [candidate.unknown, candidate.knows_others].count(True)
+    distance = _STRANGER_DISTANCE if candidate.distance is None else candidate.distance
     return (
         candidate.silences,
         -candidate.promise,
-        -candidate.unknown - candidate.knows_others,
-        99 if candidate.distance is None else candidate.distance,
+        -reasons_to_ask,
+        distance,
         candidate.rtt_ms or 0.0,
         candidate.device,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 from functools import partial
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
@@ -14,6 +15,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.leads import friends_given_as_leads
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.forgetting import forget_lead
@@ -33,6 +35,18 @@ _REWRITE_INTERVAL_MS = 86_400_000
 """Time after which an unchanged list is written again."""
 _STRAGGLER_SECONDS = 120.0
 """A former lead stays hidden this long, since some of their records may still be on the way."""
+
+
+class _Changes(NamedTuple):
+    """Lists to save and to remove, and whether the view of people needs a refresh for another reason."""
+
+    new_lists: Sequence[LeadList]
+    ended_lists: Sequence[LeadList]
+    is_view_outdated: bool
+
+    @property
+    def affects_lists(self) -> bool:
+        return bool(self.new_lists or self.ended_lists)
 
 
 class LeadKeeper:
@@ -62,13 +76,12 @@ class LeadKeeper:
             self._wakeup.set()
 
     async def run(self) -> None:
+        """Keep the lists and the leads' records up to date, until cancelled."""
         while True:
             await self._update()
             await self._forget_former_leads()
-            await self._wakeup.wait(
-                _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS,
-                debounce=_GATHER_SECONDS,
-            )
+            timeout = _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS
+            await self._wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
     async def _update(self) -> None:
         """Update the store, the view and sync from the lists, the setting and the friends who publish."""
@@ -80,29 +93,25 @@ class LeadKeeper:
             for connection, authors in self._received_lists.items()
             if not connection.closed and connection.peer.author in view.partners.people
         ]
-
-        def find_changes(db: sqlite3.Connection) -> tuple[list[LeadList], list[LeadList], bool]:
-            stored = {lead_list.device: lead_list for lead_list in lead_lists(db)}
-            new_lists = [
-                lead_list for lead_list in received if _needs_saving(lead_list, stored.get(lead_list.device))
-            ]
-            ended_lists = [
-                lead_list
-                for lead_list in stored.values()
-                if lead_list.partner not in view.partners.people
-                or now - lead_list.last_connected >= LIST_LIFETIME_MS
-            ]
-            has_own_list_changed = (
-                friends_given_as_leads(db, view, self._people.give_leads) != view.partners.own_friends
-            )
-            return new_lists, ended_lists, has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
-
-        new_lists, ended_lists, is_outdated = await store.read(find_changes)
-        if new_lists or ended_lists:
-            await store.write(partial(_replace_lists, new_lists=new_lists, ended_lists=ended_lists))
-        if new_lists or ended_lists or is_outdated:
+        changes = await store.read(lambda db: self._find_changes(db, received, view, now))
+        if changes.affects_lists:
+            await store.write(partial(_replace_lists, changes=changes))
+        if changes.affects_lists or changes.is_view_outdated:
             await self._people.refresh()
         await self._sync.update_leads()
+
+    def _find_changes(
+        self, db: sqlite3.Connection, received: Sequence[LeadList], view: PeopleView, now: int
+    ) -> _Changes:
+        stored = {lead_list.device: lead_list for lead_list in lead_lists(db)}
+        new_lists = [
+            lead_list for lead_list in received if _needs_saving(lead_list, stored.get(lead_list.device))
+        ]
+        ended_lists = [lead_list for lead_list in stored.values() if _has_ended(lead_list, view, now)]
+        own_list = friends_given_as_leads(db, view, self._people.give_leads)
+        has_own_list_changed = own_list != view.partners.own_friends
+        is_view_outdated = has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
+        return _Changes(new_lists, ended_lists, is_view_outdated)
 
     async def _forget_former_leads(self) -> None:
         """Delete the records of former leads, one author a transaction."""
@@ -114,7 +123,8 @@ class LeadKeeper:
         }
         for author in former_leads:
             is_new = author not in self._former_leads
-            is_final = now >= self._former_leads.setdefault(author, now + _STRAGGLER_SECONDS)
+            deadline = self._former_leads.setdefault(author, now + _STRAGGLER_SECONDS)
+            is_final = now >= deadline
             if is_new or is_final:
                 await store.write(partial(self._forget_lead, author=author, is_final=is_final))
 
@@ -138,10 +148,13 @@ def _needs_saving(received: LeadList, stored: LeadList | None) -> bool:
     )
 
 
-def _replace_lists(
-    db: sqlite3.Connection, new_lists: Sequence[LeadList], ended_lists: Sequence[LeadList]
-) -> None:
-    for lead_list in ended_lists:
+def _has_ended(lead_list: LeadList, view: PeopleView, now: int) -> bool:
+    is_expired = now - lead_list.last_connected >= LIST_LIFETIME_MS
+    return lead_list.partner not in view.partners.people or is_expired
+
+
+def _replace_lists(db: sqlite3.Connection, changes: _Changes) -> None:
+    for lead_list in changes.ended_lists:
         remove_lead_list(db, lead_list)
-    for lead_list in new_lists:
+    for lead_list in changes.new_lists:
         put_lead_list(db, lead_list)
