@@ -81,17 +81,24 @@ class QueryState:
     _groups: tuple[PeopleView, list[VariantGroup]] | None = None
     """Cached result of `update_groups`, cleared when a hit is added or its rank changes."""
 
+    @property
+    def sent_query(self) -> Query:
+        """The query as peers get it, or the local one if nothing can be sent."""
+        return self.sent_to_peers[0] if self.sent_to_peers else self.query
+
     def add_hit(self, stored: StoredRecord, rank: Rank, passage: Passage | None, *, confirmed: bool) -> None:
+        """Add a hit, or replace its rank. `passage` is a peer's, and is kept only if it is the first."""
+        cid = stored.record.id
         if stored.record.item_id in self.solved:
             rank = replace(rank, solved=SOLVED_FACTOR)
-        if self.ranks.get(stored.record.id) != rank:
+        if self.ranks.get(cid) != rank:
             self._groups = None
-        self.records[stored.record.id] = stored
+        self.records[cid] = stored
         if confirmed:
-            self.confirmed.add(stored.record.id)
-        self.ranks[stored.record.id] = rank
+            self.confirmed.add(cid)
+        self.ranks[cid] = rank
         if passage is not None:
-            self.peer_passages.setdefault(stored.record.id, passage)
+            self.peer_passages.setdefault(cid, passage)
 
     def unconfirmed_authors(self, limit: int) -> set[AuthorId]:
         """Return the authors of the top `limit` hits that are not yet known to match the quoted phrases.
@@ -117,57 +124,19 @@ class QueryState:
         self._groups = view, self._group_hits(view, request)
         return self._groups[1]
 
-    def _group_hits(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        stored_ids = {cid for cid, stored in self.records.items() if stored.rowid}
-        outdated_ids = outdated(
-            [stored.record for stored in self.records.values()], view.trust_network, stored_ids
-        )
-        hits = []
-        items = set[Cid]()
-        for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
-            if cid not in outdated_ids and rank.score > 0:
-                record = self.records[cid].record
-                if cid in stored_ids and self.records[cid].head:
-                    # The current versions of an item are one text to its readers.
-                    if record.item_id in items:
-                        continue
-                    items.add(record.item_id)
-                trusted_record = without_sketch(record) if record.author in view.doubted_authors else record
-                is_page = record.kind in ("page", "note") and record.audience in view.circles
-                hits.append(Ranked(trusted_record, rank.distance * rank.crowd, is_page))
-        if request.each or len(hits) < 2:
-            groups = [VariantGroup(hit) for hit in hits[: request.limit]]
-        else:
-            groups = self.variants.grouped(hits, request.limit)
-        return self._include_passer_by(groups, hits)
-
-    def _include_passer_by(self, groups: list[VariantGroup], hits: Sequence[Ranked]) -> list[VariantGroup]:
-        """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
-        if (
-            len(groups) < _MIN_HITS_FOR_PASSER_BY
-            or (last := self.ranks[groups[-1].shown.record.id]).is_passer_by
-        ):
-            return groups
-        variant_ids = {variant.record.id for group in groups for variant, _ in group.variants}
-        for hit in hits:
-            rank = self.ranks[hit.record.id]
-            is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last.score
-            if is_better and hit.record.id not in variant_ids and has_all_words(hit.record, self.query):
-                return [*groups[:-1], VariantGroup(hit)]
-        return groups
-
     def sent_terms_weight(self) -> float:
         """Add up the weights of the terms that peers get."""
-        sent = self.sent_to_peers[0] if self.sent_to_peers else self.query
-        words = {term.word for term in (self.query if sent.text == self.query.text else sent).terms}
+        terms = self.query.terms
+        if self.sent_query.text != self.query.text:
+            terms = self.sent_query.terms
+        sent_words = {term.word for term in terms}
         pairs = zip(self.query.terms, self.statistics.weights(), strict=True)
-        return sum(weight for term, weight in pairs if term.word in words)
+        return sum(weight for term, weight in pairs if term.word in sent_words)
 
     def has_wrong_correction(self) -> bool:
         """Tell whether a peer's hit contains a word that was corrected as a typo."""
-        return any(
-            map(self._occurs_in_peer_hits, {typo.word for typo in self.list_corrections(self.peer_claims)})
-        )
+        corrected_words = {typo.word for typo in self.list_corrections(self.peer_claims)}
+        return any(self._occurs_in_peer_hits(word) for word in corrected_words)
 
     def list_corrections(self, hits: Iterable[Cid]) -> tuple[Suggestion, ...]:
         """List the local spelling corrections, and then those by which peers found any of `hits`."""
@@ -179,20 +148,66 @@ class QueryState:
 
     def remaining_suggestions(self, corrections: Sequence[Suggestion]) -> tuple[Suggestion, ...]:
         """Return the spelling suggestions, except for typed words that occur in a peer's hits."""
-        words = {typo.word for typo in corrections}
-        offered = (typo for typo in self.parsed_query.suggestions if typo.word not in words)
-        return (*corrections, *(typo for typo in offered if not self._occurs_in_peer_hits(typo.word)))
+        corrected_words = {typo.word for typo in corrections}
+        uncorrected = [typo for typo in self.parsed_query.suggestions if typo.word not in corrected_words]
+        suggestions = [typo for typo in uncorrected if not self._occurs_in_peer_hits(typo.word)]
+        return (*corrections, *suggestions)
+
+    def _group_hits(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
+        hits = self._list_current_hits(view)
+        if request.each or len(hits) < 2:
+            groups = [VariantGroup(hit) for hit in hits[: request.limit]]
+        else:
+            groups = self.variants.grouped(hits, request.limit)
+        return self._include_passer_by(groups, hits)
+
+    def _list_current_hits(self, view: PeopleView) -> list[Ranked]:
+        """List the hits best first, without outdated versions."""
+        stored_ids = {cid for cid, stored in self.records.items() if stored.rowid}
+        records = [stored.record for stored in self.records.values()]
+        outdated_ids = outdated(records, view.trust_network, stored_ids)
+        hits = []
+        seen_items = set[Cid]()
+        for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
+            is_shown = cid not in outdated_ids and rank.score > 0
+            if not is_shown:
+                continue
+            record = self.records[cid].record
+            if cid in stored_ids and self.records[cid].head:
+                # The current versions of an item are one text to its readers.
+                if record.item_id in seen_items:
+                    continue
+                seen_items.add(record.item_id)
+            is_page = record.kind in ("page", "note") and record.audience in view.circles
+            if record.author in view.doubted_authors:
+                record = without_sketch(record)
+            hits.append(Ranked(record, rank.distance * rank.crowd, is_page))
+        return hits
+
+    def _include_passer_by(self, groups: list[VariantGroup], hits: Sequence[Ranked]) -> list[VariantGroup]:
+        """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
+        if len(groups) < _MIN_HITS_FOR_PASSER_BY:
+            return groups
+        last_rank = self.ranks[groups[-1].shown.record.id]
+        if last_rank.is_passer_by:
+            return groups
+        variant_ids = {variant.record.id for group in groups for variant, _ in group.variants}
+        for hit in hits:
+            rank = self.ranks[hit.record.id]
+            is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last_rank.score
+            if is_better and hit.record.id not in variant_ids and has_all_words(hit.record, self.query):
+                return [*groups[:-1], VariantGroup(hit)]
+        return groups
 
     def _occurs_in_peer_hits(self, word: str) -> bool:
-        stems = {
-            term.word: term.stems - term.local for term in (self.multilingual_query or self.query).terms
-        }[word]
-        remote_records = (
-            stored.record
-            for cid, stored in self.records.items()
-            if not stored.rowid and word not in dict(self.peer_claims.get(cid, ()))
-        )
+        """Tell whether a peer's hit has a typed word, apart from hits that a correction of it found."""
+        query = self.multilingual_query or self.query
+        terms_by_word = {term.word: term for term in query.terms}
+        stems = terms_by_word[word].stems - terms_by_word[word].local
+        for cid, stored in self.records.items():
+            if stored.rowid or word in dict(self.peer_claims.get(cid, ())):
+                continue
+            if not stems.isdisjoint(terms_of(stored.record).classes):
+                return True
         # A sketch lacks the late words of a long text.
-        return any(not stems.isdisjoint(terms_of(record).classes) for record in remote_records) or any(
-            has_phrases(passage.text, [[word]]) for passage in self.peer_passages.values()
-        )
+        return any(has_phrases(passage.text, [[word]]) for passage in self.peer_passages.values())

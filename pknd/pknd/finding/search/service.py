@@ -1,28 +1,27 @@
-"""Service that runs the user's queries, first on the local index and then on peers."""
+"""Service that runs the user's queries.
+
+A query searches the local index, asks the peers, undoes spelling corrections that their hits disprove, and
+reranks by meaning. `Queries._run_query` has these steps in order.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import sqlite3
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 
+from pkn_protocol.channel import messages as m
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, ENOUGH_MS, QueryRequest, QueryResult, Scope
+from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
-from pkn_protocol.search.query import Term, excluded_parts, parse_query, sent_part
-from pkn_protocol.search.variants import VariantGroup, Variants
-from pkn_protocol.text.languages import STEMMERS
+from pkn_protocol.search.query import Query, excluded_parts
+from pkn_protocol.search.scoring import Statistics
 from pknd.base.services import QueryUpdate
 from pknd.finding.search.far_reranking import FarReranker, PausedQueries, RerankTiming, hits_to_collect
-from pknd.finding.search.matching.accents import with_accent_variants
-from pknd.finding.search.matching.answering import is_solved
-from pknd.finding.search.matching.local import statistics_for_peers
-from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory
-from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
-from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
-from pknd.finding.search.matching.unread_documents import has_unindexed
+from pknd.finding.search.local_search import LocalSearch
+from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import build_ask_message, seen_hash
@@ -43,12 +42,23 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import is_mostly_english
 from pknd.storage.store.index.vocabulary import words_beginning_with
 
-_MATCHES_PER_SHOWN_HIT = 4
-"""Number of matches examined for each hit shown, since several may be copies of one text."""
-_SPARE_MATCHES_FOR_MEANING = 60
-"""Extra matches to collect in the first pass, as many as the ranking by meaning may push down."""
-_MAX_INLINE_MATCHES = 100
-"""Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
+
+@dataclass(slots=True)
+class _QueryRun:
+    """Everything that the steps of one running query share."""
+
+    request: QueryRequest
+    started_at: float
+    has_default_timeout: bool
+    timeout_ms: int
+    recipients: Recipients
+    planner: FanOut
+    """Decides whom to ask, and when to stop."""
+    fan_out: QueryFanOut
+    """Sends the requests, and receives the answers."""
+    state: QueryState
+    local_results: DisplayedResults | None
+    """The local hits, ready for display. None if they were not built, or peers may have changed them."""
 
 
 class Queries:
@@ -70,14 +80,12 @@ class Queries:
     ) -> None:
         self._meaning = meaning
         self._env = env
-        self._config = config
         self._people = people
         self._network = network
         self._sync = sync
-        self._fetcher = fetcher
-        self._matchers = matchers
-        texts = ItemTextReader(env.store.files)
-        self._text_of = texts.read_text
+        self._local_search = LocalSearch(
+            env, config, people, sync, fetcher, holders, meaning, recent_hits, matchers
+        )
         self._holders = holders
         self._peer_answers = PeerHitMerger(env, config, people, fetcher.withheld)
         self._unresponsive = unresponsive
@@ -102,7 +110,8 @@ class Queries:
 
     async def suggest_model(self) -> str:
         """Name the model for search by meaning that suits the languages of the local texts."""
-        return "english" if await self._env.store.read(is_mostly_english) else "multilingual"
+        is_english = await self._env.store.read(is_mostly_english)
+        return "english" if is_english else "multilingual"
 
     def choose_recipients(self, scope: Scope, circle: str | None) -> Recipients:
         """Choose the peers that a query may ask. Raises DomainError for an unknown audience."""
@@ -112,183 +121,104 @@ class Queries:
         self, request: QueryRequest, *, has_default_timeout: bool, rerank_timing: RerankTiming
     ) -> AsyncGenerator[QueryUpdate, None]:
         """Run a query once, without a retry: search locally, ask the peers, and rerank by meaning."""
-        if rerank_timing is RerankTiming.RESUME and (resume := self._paused_queries.get(request)):
-            yield QueryUpdate(await resume(), final=True)
-            return
+        if rerank_timing is RerankTiming.RESUME:
+            resume = self._paused_queries.get(request)
+            if resume:
+                yield QueryUpdate(await resume(), final=True)
+                return
+        run = await self._start_locally(request, has_default_timeout=has_default_timeout)
+        if run.recipients.peers:
+            async with aclosing(self._ask_peers(run)) as results:
+                async for result in results:
+                    yield QueryUpdate(result, final=False)
+            run.local_results = None
+            await self._undo_wrong_corrections(run)
+        async with aclosing(self._finish(run, rerank_timing)) as updates:
+            async for update in updates:
+                yield update
+
+    async def _start_locally(self, request: QueryRequest, *, has_default_timeout: bool) -> _QueryRun:
+        """Choose the recipients and search the local index."""
         started_at = self._env.monotonic()
         recipients = self.choose_recipients(request.scope, request.circle)
-        state, local_hits = await self._search_locally(request, is_local_only=not (peers := recipients.peers))
-        planner = FanOut(
-            request.limit, {cid: rank.score for cid, rank in state.ranks.items()}, recipients.budget
-        )
-        build_result = partial(self._build_result, request, planner, started_at)
+        state, local_results = await self._local_search.search(request, is_local_only=not recipients.peers)
+        local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
         timeout_ms = ENOUGH_MS if has_default_timeout else request.timeout_ms
-        fan_out = QueryFanOut(self._env, self._unresponsive, timeout_ms)
-        if peers and state.sent_to_peers is not None:
-            query_id = self._env.random_bytes(16)
-            # Sorted, so that the order does not reveal who asks.
-            seen_hashes = tuple(
-                sorted(seen_hash(device, query_id) for device in (self._env.keys.device, *peers))
-            )
-            build_message = partial(
-                build_ask_message,
-                *state.sent_to_peers,
-                state.filters,
+        return _QueryRun(
+            request=request,
+            started_at=started_at,
+            has_default_timeout=has_default_timeout,
+            timeout_ms=timeout_ms,
+            recipients=recipients,
+            planner=FanOut(request.limit, local_scores, recipients.budget),
+            fan_out=QueryFanOut(self._env, self._unresponsive, timeout_ms),
+            state=state,
+            local_results=local_results,
+        )
+
+    async def _ask_peers(self, run: _QueryRun) -> AsyncGenerator[QueryResult, None]:
+        """Ask peers until the planner finishes. Yield the local result, and each one with new top hits."""
+        if run.state.sent_to_peers is None:
+            return
+        build_message = self._message_builder(run, *run.state.sent_to_peers)
+        # The timeout starts here, since loading a model must not use up the peers' time.
+        asked_at_ms = self._now_ms()
+        candidates = run.recipients.candidates(run.state, run.request.limit, run.fan_out)
+        effects = run.planner.start(candidates, asked_at_ms)
+        is_changed = True
+        with closing(run.fan_out):
+            while True:
+                _send_requests(run, effects, build_message)
+                if any(isinstance(effect, TopChanged) for effect in effects):
+                    is_changed = True
+                if run.planner.finished:
+                    return
+                if is_changed and not run.fan_out.has_unread:
+                    yield await self._build_result(run, run.local_results)
+                    run.local_results = None
+                    is_changed = False
+                effects = await self._wait_for_effects(run, asked_at_ms + _max_wait_ms(run))
+
+    def _message_builder(
+        self, run: _QueryRun, query: Query, statistics: Statistics
+    ) -> Callable[[Budget], m.Ask]:
+        """Return a function that builds the query's message for a peer with a given budget."""
+        query_id = self._env.random_bytes(16)
+        devices = (self._env.keys.device, *run.recipients.peers)
+        # Sorted, so that the order does not reveal who asks.
+        seen_hashes = tuple(sorted(seen_hash(device, query_id) for device in devices))
+        limit = hits_to_collect(run.state.embedding, run.request.limit)
+
+        def build_message(budget: Budget) -> m.Ask:
+            return build_ask_message(
+                query,
+                statistics,
+                run.state.filters,
+                budget,
+                run.request,
                 query_id=query_id,
                 seen=seen_hashes,
-                timeout_ms=timeout_ms,
-                limit=hits_to_collect(state.embedding, request.limit),
-            )
-            # The timeout starts here, since loading a model must not use up the peers' time.
-            asked_at_ms = self._env.monotonic() * 1000
-            is_changed = True
-            effects = planner.start(recipients.candidates(state, request.limit, fan_out), asked_at_ms)
-            with closing(fan_out):
-                while True:
-                    for effect in effects:
-                        if isinstance(effect, AskPeer):
-                            fan_out.ask(peers[effect.device], build_message(effect.budget, request))
-                        is_changed |= isinstance(effect, TopChanged)
-                    if planner.finished:
-                        break
-                    if is_changed and not fan_out.has_unread:
-                        yield QueryUpdate(await build_result(state, local_hits), final=False)
-                        local_hits = None
-                        is_changed = False
-                    wait_ms = DEFAULT_TIMEOUT_MS if has_default_timeout and not state.ranks else timeout_ms
-                    effects = await self._wait_for_effects(planner, state, fan_out, asked_at_ms + wait_ms)
-        if (state.parsed_query.corrections or any(state.peer_claims.values())) and fan_out.parts:
-            state = await self._undo_wrong_corrections(request, state, fan_out)
-        reranker = FarReranker(self._meaning, state, self._people.view)
-
-        async def build_final_result(shown: DisplayedResults | None) -> QueryResult:
-            result = await build_result(state, shown, final=True, complete=fan_out.is_complete)
-            result = replace(result, askable=recipients.askable_audiences())
-            return result if request.scope is Scope.LOCAL else recipients.add_peer_report(result, fan_out)
-
-        async def rerank_by_meaning() -> QueryResult:
-            await reranker.rerank(self._env.store)
-            return await build_final_result(None)
-
-        if peers:
-            local_hits = None
-        if reranker.is_slow:
-            result_by_words = replace(await build_final_result(local_hits), ordering=True)
-            if rerank_timing is RerankTiming.LATER:
-                self._paused_queries.add(request, rerank_by_meaning)
-                yield QueryUpdate(result_by_words, final=True)
-                return
-            yield QueryUpdate(result_by_words, final=False)
-        yield QueryUpdate(
-            await (rerank_by_meaning() if reranker.is_needed else build_final_result(local_hits)), final=True
-        )
-
-    async def _undo_wrong_corrections(
-        self, request: QueryRequest, state: QueryState, fan_out: QueryFanOut
-    ) -> QueryState:
-        """Undo a spelling correction if a peer's hit has the word as typed, and rank the hits again.
-
-        The peers are not asked again, since that would tell them which words are missing here.
-        """
-        if not await asyncio.to_thread(state.has_wrong_correction):
-            return state
-        as_typed_state, _ = await self._search_locally(replace(request, as_typed=True), is_local_only=False)
-        as_typed_state.hit_sources = state.hit_sources
-        for connection, part in fan_out.parts:
-            await self._peer_answers.merge_hits(as_typed_state, part.hits, connection.peer.author)
-        return as_typed_state if as_typed_state.ranks else state
-
-    def _are_items_arriving(self) -> bool:
-        return self._fetcher.is_fetching_new or not self._sync.is_caught_up(compared=True)
-
-    async def _search_locally(
-        self, request: QueryRequest, *, is_local_only: bool
-    ) -> tuple[QueryState, DisplayedResults | None]:
-        """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
-
-        `is_local_only` means that no peer will be asked, so these hits are final.
-        """
-        question, problem = (
-            (None, "") if request.words_only else await self._meaning.embed_query(request.query)
-        )
-        view = self._people.view
-        holders = self._holders()
-        # Before the search, which misses the items that arrive while it runs.
-        arriving = self._are_items_arriving()
-        # Cache texts and comparisons of sketches, since both are needed again to show the hits.
-        text_of = cached_text_loader(self._text_of)
-        variants = Variants()
-        is_typing = request.words_only and request.query.endswith("*")
-        spare_matches = (
-            max(0 if is_typing else SPARE_MATCHES, request.limit // 4)
-            if question is None
-            else _SPARE_MATCHES_FOR_MEANING
-        )
-        limit = hits_to_collect(
-            question, min(request.limit * _MATCHES_PER_SHOWN_HIT, request.limit + spare_matches)
-        )
-
-        def has_enough_hits(state: QueryState, groups: Sequence[VariantGroup]) -> bool:
-            return len(groups) >= request.limit or len(state.records) < limit or limit >= MAX_MATCHES
-
-        def work(db: sqlite3.Connection) -> tuple[QueryState, DisplayedResults | None]:
-            leads = may_find_leads(db, view, request, self._env.now(), self._recent_hits.claimed_names)
-            matcher = self._matchers.for_user(db, view, self._config.config, text_of, leads=leads)
-            parsed_query, item_filter = parse_request(
-                matcher, view, request, self._env.now(), self._recent_hits.claimed_names
-            )
-            # The next keystroke replaces the hits of an unfinished word, so they are not rescored.
-            local = matcher.match(
-                parsed_query, item_filter, limit, rescore=not is_typing, in_comments=True, embedding=question
-            )
-            state = QueryState(parsed_query.query, local.statistics, None, item_filter, parsed_query)
-            state.compound_docs = local.compound_docs
-            state.comments = local.comments
-            state.text_of = text_of
-            state.variants = variants
-            state.embedding = question
-            state.meaning_problem = problem
-            state.items_arriving = arriving or has_unindexed(db)
-            state.solved = {
-                hit.stored.record.item_id for hit in local.hits if is_solved(db, hit.stored, view)
-            }
-            for hit in local.hits:
-                state.add_hit(hit.stored, hit.rank, None, confirmed=hit.confirmed)
-            if not is_local_only:
-                _prepare_for_peers(state, matcher, as_typed=request.as_typed)
-            if len(state.records) > _MAX_INLINE_MATCHES or not has_enough_hits(
-                state, groups := state.update_groups(view, request)
-            ):
-                return state, None
-            return state, Presenter(request, state, view, holders, {}).build_results(
-                db, groups, final=is_local_only
+                timeout_ms=run.timeout_ms,
+                limit=limit,
             )
 
-        while True:
-            state, shown = await self._env.store.read(work)
-            if has_enough_hits(state, await state.get_groups(view, request)):
-                return state, shown
-            # Copies of a few texts must not keep all others out.
-            limit *= _MATCHES_PER_SHOWN_HIT
-            if limit * _MATCHES_PER_SHOWN_HIT > MAX_MATCHES:
-                # The last try would repeat all the work of this one.
-                limit = MAX_MATCHES
+        return build_message
 
-    async def _wait_for_effects(
-        self, planner: FanOut, state: QueryState, fan_out: QueryFanOut, deadline_ms: float
-    ) -> list[Effect]:
-        """Wait for a peer's answer, a timer or the deadline, and return the effects from `planner`."""
-        now = self._env.monotonic() * 1000
+    async def _wait_for_effects(self, run: _QueryRun, deadline_ms: float) -> list[Effect]:
+        """Wait for a peer's answer, a timer or the deadline, and return the planner's effects."""
+        planner = run.planner
+        state = run.state
+        now = self._now_ms()
         wake_at_ms = min(planner.wake_at(now) or deadline_ms, deadline_ms)
         try:
-            connection, part = await fan_out.next_part((wake_at_ms - now + 1) / 1000)
+            connection, part = await run.fan_out.next_part((wake_at_ms - now + 1) / 1000)
         except TimeoutError:
-            if wake_at_ms < deadline_ms or fan_out.has_unread:
-                return planner.tick(self._env.monotonic() * 1000)
-            fan_out.give_up()
+            if wake_at_ms < deadline_ms or run.fan_out.has_unread:
+                return planner.tick(self._now_ms())
+            run.fan_out.give_up()
             return planner.stop()
         device = connection.peer.device
-        now = self._env.monotonic() * 1000
+        now = self._now_ms()
         if part is None:
             return planner.failed(device, now)
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
@@ -296,64 +226,113 @@ class Queries:
         planner.confirm(state.unconfirmed_authors(planner.limit))
         return planner.answered(device, scores, now, more=part.has_more)
 
+    async def _undo_wrong_corrections(self, run: _QueryRun) -> None:
+        """Undo a spelling correction if a peer's hit has the word as typed, and rank the hits again.
+
+        The peers are not asked again, since that would tell them which words are missing here.
+        """
+        state = run.state
+        has_corrections = state.parsed_query.corrections or any(state.peer_claims.values())
+        if not has_corrections or not run.fan_out.parts:
+            return
+        if not await asyncio.to_thread(state.has_wrong_correction):
+            return
+        as_typed_request = replace(run.request, as_typed=True)
+        as_typed_state, _ = await self._local_search.search(as_typed_request, is_local_only=False)
+        as_typed_state.hit_sources = state.hit_sources
+        for connection, part in run.fan_out.parts:
+            await self._peer_answers.merge_hits(as_typed_state, part.hits, connection.peer.author)
+        if as_typed_state.ranks:
+            run.state = as_typed_state
+
+    async def _finish(self, run: _QueryRun, rerank_timing: RerankTiming) -> AsyncGenerator[QueryUpdate, None]:
+        """Yield the final result. If reranking by meaning is slow, first yield the order by words."""
+        reranker = FarReranker(self._meaning, run.state, self._people.view)
+
+        async def rerank_by_meaning() -> QueryResult:
+            await reranker.rerank(self._env.store)
+            return await self._build_final_result(run, None)
+
+        if reranker.is_slow:
+            result_by_words = replace(await self._build_final_result(run, run.local_results), ordering=True)
+            if rerank_timing is RerankTiming.LATER:
+                self._paused_queries.add(run.request, rerank_by_meaning)
+                yield QueryUpdate(result_by_words, final=True)
+                return
+            yield QueryUpdate(result_by_words, final=False)
+        if reranker.is_needed:
+            result = await rerank_by_meaning()
+        else:
+            result = await self._build_final_result(run, run.local_results)
+        yield QueryUpdate(result, final=True)
+
+    async def _build_final_result(self, run: _QueryRun, shown: DisplayedResults | None) -> QueryResult:
+        """Build a result that also says who was asked, and whom the user could ask a question."""
+        result = await self._build_result(run, shown, final=True, complete=run.fan_out.is_complete)
+        result = replace(result, askable=run.recipients.askable_audiences())
+        if run.request.scope is Scope.LOCAL:
+            return result
+        return run.recipients.add_peer_report(result, run.fan_out)
+
     async def _build_result(
-        self,
-        request: QueryRequest,
-        planner: FanOut,
-        started_at: float,
-        state: QueryState,
-        shown: DisplayedResults | None = None,
-        *,
-        final: bool = False,
-        complete: bool = False,
+        self, run: _QueryRun, shown: DisplayedResults | None, *, final: bool = False, complete: bool = False
     ) -> QueryResult:
         """Build a query's result from the hits found so far. `shown` has them ready for display, if given."""
+        state = run.state
+        planner = run.planner
         if shown is None:
-            view = self._people.view
-            groups = await state.get_groups(view, request)
-            presenter = Presenter(request, state, view, self._holders(), planner.sources)
-            shown = await self._env.store.read(lambda db: presenter.build_results(db, groups, final=final))
-            self._recent_hits.remember(
-                {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
-            )
+            shown = await self._present_hits(run, final=final)
+        has_hits = bool(shown.hits)
         return QueryResult(
-            query=request.query,
-            complete=complete and (bool(shown.hits) or not state.items_arriving),
+            query=run.request.query,
+            complete=complete and (has_hits or not state.items_arriving),
             peers_known=len(self._network.connections),
             peers_asked=planner.asked,
             peers_answered=planner.answers,
-            elapsed_ms=(self._env.monotonic() - started_at) * 1000,
+            elapsed_ms=(self._env.monotonic() - run.started_at) * 1000,
             hits=shown.hits,
-            hint=hint_for(state.query, has_results=bool(shown.hits), is_sent_to_peers=planner.asked > 0),
+            hint=hint_for(state.query, has_results=has_hits, is_sent_to_peers=planner.asked > 0),
             excluded=excluded_parts(state.query.text),
             did_you_mean=shown.suggestions,
             corrected=shown.corrections,
             arriving=state.items_arriving,
             meaning_problem=state.meaning_problem,
-            meaning_may_help=final
-            and not request.words_only
-            and self._meaning.is_off
-            and state.statistics.documents > 0
-            and not shown.suggestions
-            and has_poor_results(state.query, shown.hits),
+            meaning_may_help=final and self._may_meaning_help(run, shown),
         )
 
-
-def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
-    """Prepare a query for peers: stem its words in all languages of sketches, without local expansions."""
-    query = state.query
-    plain = parse_query(state.query.text, STEMMERS)
-    state.sent_to_peers = sent_part(
-        plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)
-    )
-    plain = with_accent_variants(plain, STEMMERS, None)
-    terms = tuple(
-        Term(
-            local_term.word,
-            local_term.stems | plain_term.stems,
-            (local_term.local - plain_term.stems) | plain_term.local,
+    async def _present_hits(self, run: _QueryRun, *, final: bool) -> DisplayedResults:
+        """Build the hits to display, and remember their suppliers so that the user can open them."""
+        state = run.state
+        view = self._people.view
+        groups = await state.get_groups(view, run.request)
+        presenter = Presenter(run.request, state, view, self._holders(), run.planner.sources)
+        shown = await self._env.store.read(lambda db: presenter.build_results(db, groups, final=final))
+        self._recent_hits.remember(
+            {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
         )
-        for local_term, plain_term in zip(query.terms, plain.terms, strict=True)
-    )
-    state.multilingual_query = replace(query, terms=terms, excluded=query.excluded + plain.excluded)
-    state.correctable_words = () if as_typed else state.parsed_query.unknown_words
+        return shown
+
+    def _may_meaning_help(self, run: _QueryRun, shown: DisplayedResults) -> bool:
+        """Tell whether search by meaning is off, and might improve poor results that no typo explains."""
+        if run.request.words_only or not self._meaning.is_off:
+            return False
+        has_documents = run.state.statistics.documents > 0
+        return has_documents and not shown.suggestions and has_poor_results(run.state.query, shown.hits)
+
+    def _now_ms(self) -> float:
+        return self._env.monotonic() * 1000
+
+
+def _send_requests(
+    run: _QueryRun, effects: Sequence[Effect], build_message: Callable[[Budget], m.Ask]
+) -> None:
+    for effect in effects:
+        if isinstance(effect, AskPeer):
+            run.fan_out.ask(run.recipients.peers[effect.device], build_message(effect.budget))
+
+
+def _max_wait_ms(run: _QueryRun) -> int:
+    """Return how long to wait for peers. Without any hit so far, the default is to wait longer."""
+    if run.has_default_timeout and not run.state.ranks:
+        return DEFAULT_TIMEOUT_MS
+    return run.timeout_ms

@@ -1,4 +1,4 @@
-"""Tests for which items count as their author's knowledge, and for solved questions.
+"""Rules that say which items count as their author's knowledge, and which questions are solved.
 
 See SPEC, Search, Who knows what.
 """
@@ -19,11 +19,8 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 def is_enclosed(record: Record) -> bool:
     """Tell whether an item is an enclosure, or a picture within any note for one person."""
-    if (
-        ATTACHED_FIELD in record.extra
-        and only_member(record.audience or "")
-        and isinstance(record.body, Item)
-    ):
+    is_attached_for_one_person = ATTACHED_FIELD in record.extra and only_member(record.audience or "")
+    if is_attached_for_one_person and isinstance(record.body, Item):
         return record.body.payload is not None and record.body.payload.type.startswith("image/")
     return is_enclosure(record)
 

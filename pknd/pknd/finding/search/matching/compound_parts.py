@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import islice
 
 from pkn_protocol.search.names import MAX_QUERY_WORDS
@@ -14,7 +14,7 @@ from pkn_protocol.text.languages import primary
 from pkn_protocol.text.vocabulary import listed_form
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.local import LocalHit, statistics_of
+from pknd.finding.search.matching.local import LocalHit, Ranker, statistics_of
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.unread_documents import has_unindexed
 from pknd.storage.store.index.changes import index_change_count
@@ -109,7 +109,7 @@ def find_compound_hits(
     hits: Sequence[LocalHit],
     query: Query,
     widened_query: Query,
-    ranker: Callable[..., list[LocalHit]],
+    ranker: Ranker,
     *,
     text_of: TextLoader,
     limit: int,
@@ -143,7 +143,7 @@ def find_compound_hits(
         if share * score > scores.get(doc, min_score)
     ]
     collision_check = CollisionCheck(widened_query)
-    compound_hits = ranker(scored=boosted) if boosted else []
+    compound_hits = ranker(query, scored=boosted) if boosted else []
     return {
         hit.stored.rowid: hit
         for hit in compound_hits

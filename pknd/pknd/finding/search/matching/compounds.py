@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, product
 
@@ -21,7 +21,7 @@ from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.term_vector import packed_stems
 from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import documents_with_stem_sequence, vector_of
@@ -152,7 +152,7 @@ def add_split_compound_hits(
     compounds: Sequence[SplitCompound],
     query: Query,
     statistics: Statistics,
-    ranker: Callable[..., list[LocalHit]],
+    ranker: Ranker,
 ) -> list[LocalHit]:
     """Add to `hits` the documents that write a query word as two: "wind tunnel" for "windtunnel".
 
@@ -161,7 +161,7 @@ def add_split_compound_hits(
     """
     if not compounds:
         return hits
-    added = ranker(scored=_score_as_joined(db, compounds, query, statistics))
+    added = ranker(query, scored=_score_as_joined(db, compounds, query, statistics))
     return sorted({hit.stored.rowid: hit for hit in hits + added}.values(), key=lambda hit: -hit.rank.score)
 
 

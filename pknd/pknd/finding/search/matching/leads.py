@@ -6,6 +6,7 @@ Everything but the user's queries uses this view.
 from __future__ import annotations
 
 import sqlite3
+from typing import NamedTuple
 
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.catalogue import Catalogue, DocumentGroup
@@ -21,36 +22,35 @@ _VISIBLE_LEAD_DOCS_SQL = (
 )
 
 
+class _CachedExclusion(NamedTuple):
+    view: PeopleView
+    change_count: int
+    exclusion: Exclusion
+
+
 class HiddenLeadsCache:
     """Thread-safe cache of the documents of hidden leads, kept until people or documents change."""
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
-        self._cached: tuple[PeopleView, int, Exclusion] | None = None
+        self._cached: _CachedExclusion | None = None
 
     def index_without_leads(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
         """Return the index without hidden leads' documents, except for opened or shared items."""
         if not view.leads:
             return IndexReader(db)
-        mask, documents, length, languages = self._remainder(db, view)
-        if visible_docs := db.execute(_VISIBLE_LEAD_DOCS_SQL).fetchall():
-            mask = mask.copy()
-            languages = languages.copy()
-        for doc, doc_length, lang in visible_docs:
-            if not mask[doc]:
-                mask[doc] = True
-                documents -= 1
-                length -= doc_length
-                languages.add(lang)
-        if not documents:
+        exclusion = _readmit_visible(db, self._exclude_hidden_leads(db, view))
+        if not exclusion.documents:
             return IndexReader(db)
-        return ReducedIndex(db, Exclusion(mask, documents, length, languages))
+        return ReducedIndex(db, exclusion)
 
-    def _remainder(self, db: sqlite3.Connection, view: PeopleView) -> Exclusion:
+    def _exclude_hidden_leads(self, db: sqlite3.Connection, view: PeopleView) -> Exclusion:
+        """Return the exclusion of all public documents of hidden leads. Callers must not change it."""
         change_count = index_change_count(db)
+        # Read once, since another thread may replace it.
         cached = self._cached
-        if cached is not None and cached[0] is view and cached[1] == change_count:
-            return cached[2]
+        if cached is not None and cached.view is view and cached.change_count == change_count:
+            return cached.exclusion
         hidden = hidden_leads(db)
 
         def is_hidden(group: DocumentGroup) -> bool:
@@ -58,6 +58,24 @@ class HiddenLeadsCache:
 
         leads = self._catalogue.readable_subset(db, is_hidden)
         others = self._catalogue.readable_subset(db, lambda group: not is_hidden(group))
-        remainder = Exclusion(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
-        self._cached = view, change_count, remainder
-        return remainder
+        exclusion = Exclusion(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
+        self._cached = _CachedExclusion(view, change_count, exclusion)
+        return exclusion
+
+
+def _readmit_visible(db: sqlite3.Connection, exclusion: Exclusion) -> Exclusion:
+    """Return `exclusion` without the leads' items that were opened or shared."""
+    visible_docs = db.execute(_VISIBLE_LEAD_DOCS_SQL).fetchall()
+    if not visible_docs:
+        return exclusion
+    is_included = exclusion.mask.copy()
+    languages = exclusion.languages.copy()
+    documents = exclusion.documents
+    length = exclusion.length
+    for doc, doc_length, lang in visible_docs:
+        if not is_included[doc]:
+            is_included[doc] = True
+            documents -= 1
+            length -= doc_length
+            languages.add(lang)
+    return Exclusion(is_included, documents, length, languages)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from heapq import heappush, heapreplace
 from itertools import islice
 from types import MappingProxyType
+from typing import Protocol
 
 from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -67,6 +68,22 @@ class LocalHit:
         return LocalHit(self.stored, score, self.confirmed, self.rank.with_text(score))
 
 
+class Ranker(Protocol):
+    """`search_index`, bound to one search's index, statistics, filters, limit and trust."""
+
+    def __call__(
+        self,
+        query: Query,
+        *,
+        scored: Iterable[tuple[int, float]] | None = None,
+        text_of: TextLoader | None = None,
+    ) -> list[LocalHit]:
+        """Rank the matches of `query`, or else the (document, text score) pairs in `scored`.
+
+        `text_of` replaces the search's own text loader.
+        """
+
+
 def statistics_of(
     db: sqlite3.Connection,
     query: Query,
@@ -123,7 +140,7 @@ def search_index(
     db: sqlite3.Connection,
     query: Query,
     statistics: Statistics,
-    wanted: ItemFilter,
+    filters: ItemFilter,
     *,
     limit: int,
     text_of: TextLoader,
@@ -136,9 +153,9 @@ def search_index(
     scored: Iterable[tuple[int, float]] | None = None,
     outsiders: OutsiderRanker | None = None,
 ) -> list[LocalHit]:
-    """Search the index, and return the exact best `limit` hits by rank that pass the filter `wanted`.
+    """Search the index, and return the exact best `limit` hits by rank that pass the `filters`.
 
-    The rank combines text score, trust, ratings, and age at `wanted.now`, as weighted by `rank_weights`.
+    The rank combines text score, trust, ratings, and age at `filters.now`, as weighted by `rank_weights`.
     `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
     trust. `withheld` maps row numbers to the ids of items that rank lower, as their author failed to supply
     the text. `scored`, if given, has (document, text score) pairs to rank instead of searching the index.
@@ -147,9 +164,9 @@ def search_index(
     """
     weights = {} if weights is None else weights
     ratings = (
-        Ratings(db, distances, weights, wanted.now, colleagues)
+        Ratings(db, distances, weights, filters.now, colleagues)
         if rank_weights.ratings
-        else Ratings(db, {}, {}, wanted.now)
+        else Ratings(db, {}, {}, filters.now)
     )
 
     passers_by: list[LocalHit] = []
@@ -167,7 +184,7 @@ def search_index(
             kind=kind,
             claimed=claimed_time,
             received=received,
-            now=wanted.now,
+            now=filters.now,
             weights=rank_weights,
         ).score
 
@@ -177,12 +194,12 @@ def search_index(
         if scored is None
         else sorted(scored, key=lambda pair: -pair[1])
     )
-    for hit in _filter_matches(db, query, matches, wanted, text_of, top_hits):
+    for hit in _filter_matches(db, query, matches, filters, text_of, top_hits):
         text_withheld = is_withheld(db, hit.stored, withheld)
         hit_rank = rank_hit(
             db,
             hit,
-            wanted.now,
+            filters.now,
             distances,
             weights,
             colleagues,
@@ -195,7 +212,7 @@ def search_index(
         if outsiders and hit_rank.is_passer_by:
             passers_by.append(ranked_hit)
             if len(passers_by) == limit + _SPARE_PASSERS_BY:
-                top_hits.narrowed_filter = replace(wanted, strangers=outsiders.strangers())
+                top_hits.narrowed_filter = replace(filters, strangers=outsiders.strangers())
     hits = top_hits.sorted_hits()
     exact_hit = next((hit for hit in passers_by if has_all_words(hit.stored.record, query)), None)
     return hits if exact_hit is None or exact_hit in hits else [*hits, exact_hit]
@@ -359,7 +376,7 @@ def _filter_matches(
 def filter_documents(
     db: sqlite3.Connection, docs: Collection[int], filters: ItemFilter
 ) -> dict[int, RecordRow]:
-    """Return the undecoded rows of the `docs` that may be shown and pass the filter `filters`."""
+    """Return the undecoded rows of the `docs` that may be shown and pass the `filters`."""
     clause, values = filter_clauses(filters)
     rows = db.execute(
         # With an index SQLite would go through all records of a kind or author instead of the few rows.

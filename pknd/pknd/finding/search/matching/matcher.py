@@ -1,15 +1,21 @@
-"""Matcher shared by the user's queries, answers to peers, `who` and saved searches (SPEC, Search)."""
+"""Matcher shared by the user's queries, answers to peers, `who` and saved searches (SPEC, Search).
+
+`MatcherFactory` makes a `Matcher` for one reader. The matcher parses a query, matches it by words, and then
+adds the hits by meaning.
+"""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.trust.colleagues import NO_COLLEAGUES
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching.comments import CommentsByItem, merge_comment_matches
 from pknd.finding.search.matching.compound_parts import CompoundFinder, find_compound_hits
@@ -17,7 +23,7 @@ from pknd.finding.search.matching.compounds import add_split_compound_hits
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.leads import HiddenLeadsCache
-from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, search_index, statistics_of
+from pknd.finding.search.matching.local import NONE_WITHHELD, LocalHit, Ranker, search_index, statistics_of
 from pknd.finding.search.matching.originals import drop_original_files
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.query_parsing import ParsedQuery, parse_and_expand
@@ -71,10 +77,9 @@ class Matcher:
     ) -> ParsedQuery:
         """Parse and expand the typed words by this index. Raises BadQuery."""
         langs = {*self.index.languages(), self.default_lang}
+        is_unfiltered = replace(filters, now=0, only_author_tags=False) == ItemFilter()
         # Filters may leave few of the texts that have the whole words.
-        enough_hits = (
-            limit if replace(filters, now=0, only_author_tags=False) == ItemFilter() else MAX_MATCHES
-        )
+        enough_hits = limit if is_unfiltered else MAX_MATCHES
         return parse_and_expand(
             self.db,
             self.index,
@@ -101,42 +106,20 @@ class Matcher:
         embedding: Embedding | None = None,
     ) -> MatchResult:
         """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
-        db = self.db
-        text_of = self.text_of
-        query = parsed_query.query
-        match_by_words = partial(
-            Matcher._match_by_words,
-            parsed_query=parsed_query,
-            filters=filters,
-            limit=limit,
-            rescore=rescore,
-            in_comments=in_comments,
-        )
-        result = match_by_words(self)
+        result = self._match_by_words(parsed_query, filters, limit, rescore=rescore, in_comments=in_comments)
         if self.index_without_leads and not (self.excluded and self.excluded.all_totals):
             # A small home's statistics are those of its leads, which must not lower its own items.
-            result = _merge_best_scores(
-                result, match_by_words(replace(self, index=self.index_without_leads(), finds_leads=False))
+            own_matcher = replace(self, index=self.index_without_leads(), finds_leads=False)
+            own_result = own_matcher._match_by_words(
+                parsed_query, filters, limit, rescore=rescore, in_comments=in_comments
             )
+            result = _merge_best_scores(result, own_result)
         hits = result.hits
         if embedding is not None:
-            filters = replace(filters, leads=self.finds_leads)
-            ranker = partial(
-                self._make_ranker(), query, statistics=result.statistics, wanted=filters, limit=limit
-            )
-            hits = embedding.blend_hits(
-                db,
-                hits,
-                query,
-                result.statistics,
-                filters,
-                index=self.index,
-                ranker=lambda scored: ranker(scored=scored),
-                doubted=self.view.doubted_authors if self.view else frozenset(),
-                limit=limit // 2 if rescore else limit,
-            )
-        hits = sorted(drop_original_files(db, hits, text_of), key=lambda hit: -hit.rank.score)
-        return replace(result, hits=hits)
+            query = parsed_query.query
+            hits = self._blend_with_meaning(embedding, result, query, filters, limit, rescore=rescore)
+        hits = drop_original_files(self.db, hits, self.text_of)
+        return replace(result, hits=sorted(hits, key=lambda hit: -hit.rank.score))
 
     def _match_by_words(
         self, parsed_query: ParsedQuery, filters: ItemFilter, limit: int, *, rescore: bool, in_comments: bool
@@ -145,84 +128,119 @@ class Matcher:
         db = self.db
         index = self.index
         text_of = self.text_of
-        view = self.view
         query = parsed_query.query
         filters = replace(filters, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.excluded)
-        doubted = view.doubted_authors if view else frozenset()
-        ranker = partial(self._make_ranker(), statistics=statistics, wanted=filters, limit=limit)
-        query_ranker = partial(ranker, query)
-        hits = query_ranker()
-        compound_hits = {}
-        comments: CommentsByItem = {}
+        ranker = self._make_ranker(statistics, filters, limit)
+        hits = ranker(query)
         if rescore:
             hits = rescore_by_full_texts(
-                db, hits, query, statistics, text_of=text_of, doubted=doubted, index=index
+                db, hits, query, statistics, text_of=text_of, doubted=self._doubted_authors(), index=index
             )
-        hits = add_split_compound_hits(
-            db, hits, parsed_query.split_compounds, query, statistics, query_ranker
-        )
-        if widened_query := parsed_query.widened_query:
-            compound_hits = find_compound_hits(
-                db, index, hits, query, widened_query, query_ranker, text_of=text_of, limit=limit
-            )
-            hits = [*({hit.stored.rowid: hit for hit in hits} | compound_hits).values()]
+        hits = add_split_compound_hits(db, hits, parsed_query.split_compounds, query, statistics, ranker)
+        hits, compound_docs = self._add_compound_hits(hits, parsed_query, ranker, limit)
         hits = WordOrderBooster(query, statistics).boost_hits(db, index, hits, text_of, ranker)
-        if in_comments and view:
-            hits, comments = merge_comment_matches(
-                db,
-                hits,
-                query,
-                statistics,
-                filters,
-                view,
-                index=index,
-                text_of=text_of,
-                rank_weights=self.weights,
-            )
+        comments: CommentsByItem = {}
+        if in_comments:
+            hits, comments = self._add_comment_hits(hits, query, statistics, filters)
         hits = boost_exact_codes(db, hits, query, text_of, ranker)
-        return MatchResult(hits, statistics, compound_hits.keys(), comments)
+        return MatchResult(hits, statistics, compound_docs, comments)
 
-    def _make_ranker(self) -> Callable[..., list[LocalHit]]:
-        ranker = partial(
-            search_index,
+    def _add_compound_hits(
+        self, hits: list[LocalHit], parsed_query: ParsedQuery, ranker: Ranker, limit: int
+    ) -> tuple[list[LocalHit], Collection[int]]:
+        """Add the hits that have a query word only inside a compound. Also return their document numbers."""
+        widened_query = parsed_query.widened_query
+        if not widened_query:
+            return hits, ()
+        compound_hits = find_compound_hits(
             self.db,
+            self.index,
+            hits,
+            parsed_query.query,
+            widened_query,
+            ranker,
+            text_of=self.text_of,
+            limit=limit,
+        )
+        hits_by_doc = {hit.stored.rowid: hit for hit in hits}
+        hits_by_doc.update(compound_hits)
+        return list(hits_by_doc.values()), compound_hits.keys()
+
+    def _add_comment_hits(
+        self, hits: list[LocalHit], query: Query, statistics: Statistics, filters: ItemFilter
+    ) -> tuple[list[LocalHit], CommentsByItem]:
+        """Add the items whose comments match. Also return these comments."""
+        if not self.view:
+            return hits, {}
+        return merge_comment_matches(
+            self.db,
+            hits,
+            query,
+            statistics,
+            filters,
+            self.view,
             index=self.index,
             text_of=self.text_of,
             rank_weights=self.weights,
-            withheld=self.withheld,
-        )
-        if (view := self.view) is None:
-            return partial(ranker, distances={})
-        outsiders = OutsiderRanker(self.db, view, self.weights, self.finds_leads)
-        return partial(
-            ranker,
-            distances=view.search_distances,
-            weights=view.weights,
-            colleagues=view.colleagues,
-            outsiders=outsiders,
         )
 
+    def _blend_with_meaning(
+        self,
+        embedding: Embedding,
+        by_words: MatchResult,
+        query: Query,
+        filters: ItemFilter,
+        limit: int,
+        *,
+        rescore: bool,
+    ) -> list[LocalHit]:
+        """Add the items nearest in meaning to the hits `by_words`, and rank all by both scores."""
+        filters = replace(filters, leads=self.finds_leads)
+        ranker = self._make_ranker(by_words.statistics, filters, limit)
+        return embedding.blend_hits(
+            self.db,
+            by_words.hits,
+            query,
+            by_words.statistics,
+            filters,
+            index=self.index,
+            ranker=lambda scored: ranker(query, scored=scored),
+            doubted=self._doubted_authors(),
+            limit=limit // 2 if rescore else limit,
+        )
 
-def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> MatchResult:
-    """Merge two results, giving each item its better score.
+    def _make_ranker(self, statistics: Statistics, filters: ItemFilter, limit: int) -> Ranker:
+        view = self.view
+        outsiders = OutsiderRanker(self.db, view, self.weights, self.finds_leads) if view else None
 
-    The scores are compared by relevance, as those of peers' hits are.
-    """
-    scale = sum(with_leads.statistics.weights()) / (sum(without_leads.statistics.weights()) or 1.0)
-    hits = {hit.stored.rowid: hit for hit in with_leads.hits}
-    for hit in without_leads.hits:
-        scaled = hit.with_score(hit.rank.text * scale)
-        other = hits.get(hit.stored.rowid)
-        if other is None or scaled.rank.score > other.rank.score:
-            hits[hit.stored.rowid] = scaled
-    compound_docs = {*with_leads.compound_docs, *without_leads.compound_docs}
-    return MatchResult(
-        [*hits.values()],
-        with_leads.statistics,
-        compound_docs,
-        {**without_leads.comments, **with_leads.comments},
-    )
+        def rank(
+            query: Query,
+            *,
+            scored: Iterable[tuple[int, float]] | None = None,
+            text_of: TextLoader | None = None,
+        ) -> list[LocalHit]:
+            return search_index(
+                self.db,
+                query,
+                statistics,
+                filters,
+                limit=limit,
+                text_of=text_of or self.text_of,
+                distances=view.search_distances if view else {},
+                weights=view.weights if view else None,
+                colleagues=view.colleagues if view else NO_COLLEAGUES,
+                index=self.index,
+                rank_weights=self.weights,
+                withheld=self.withheld,
+                scored=scored,
+                outsiders=outsiders,
+            )
+
+        return rank
+
+    def _doubted_authors(self) -> frozenset[AuthorId]:
+        return self.view.doubted_authors if self.view else frozenset()
 
 
 class MatcherFactory:
@@ -246,10 +264,12 @@ class MatcherFactory:
     ) -> Matcher:
         """Make a matcher for all the user's items, with or without `leads`. Trust and ratings count too."""
         index_without_leads = partial(self.hidden_leads.index_without_leads, db, view)
-        excluded = self._exclusions.find_excluded(db, view.search_distances, withheld := self._withheld())
+        withheld = self._withheld()
+        excluded = self._exclusions.find_excluded(db, view.search_distances, withheld)
+        index = ExtendedIndex(db, index_without_leads) if leads else index_without_leads()
         return Matcher(
             db,
-            ExtendedIndex(db, index_without_leads) if leads else index_without_leads(),
+            index,
             text_of,
             self._compound_finder,
             withheld,
@@ -273,3 +293,24 @@ class MatcherFactory:
             self._withheld(),
             finds_leads=leads,
         )
+
+
+def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> MatchResult:
+    """Merge two results, giving each item its better score.
+
+    The scores are compared by relevance, as those of peers' hits are.
+    """
+    scale = sum(with_leads.statistics.weights()) / (sum(without_leads.statistics.weights()) or 1.0)
+    hits = {hit.stored.rowid: hit for hit in with_leads.hits}
+    for hit in without_leads.hits:
+        scaled = hit.with_score(hit.rank.text * scale)
+        other = hits.get(hit.stored.rowid)
+        if other is None or scaled.rank.score > other.rank.score:
+            hits[hit.stored.rowid] = scaled
+    compound_docs = {*with_leads.compound_docs, *without_leads.compound_docs}
+    return MatchResult(
+        [*hits.values()],
+        with_leads.statistics,
+        compound_docs,
+        {**without_leads.comments, **with_leads.comments},
+    )

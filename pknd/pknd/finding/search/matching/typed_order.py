@@ -6,7 +6,7 @@ Stems cannot find all of these, since they lack stop words and order (SPEC, Sear
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
@@ -19,7 +19,7 @@ from pkn_protocol.text.forms import AMBIGUOUS_WORDS
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.word_hashes import HASH_BYTES, phrase_hashes, word_hashes
 from pknd.finding.search.matching.exact_matches import as_typed_pattern, item_has_pattern
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
@@ -82,7 +82,7 @@ class WordOrderBooster:
         index: IndexReader,
         hits: Sequence[LocalHit],
         text_of: TextLoader,
-        ranker: Callable[..., list[LocalHit]],
+        ranker: Ranker,
     ) -> list[LocalHit]:
         """Boost the hits that contain the query as typed, and add the items that only this boost brings up.
 
@@ -150,7 +150,7 @@ class WordOrderBooster:
         db: sqlite3.Connection,
         index: IndexReader,
         hits: Sequence[LocalHit],
-        ranker: Callable[..., list[LocalHit]],
+        ranker: Ranker,
     ) -> list[LocalHit]:
         """Find phrases that stems miss: phrases of stop words, and phrases whose stems depend on accents."""
         query = self._query

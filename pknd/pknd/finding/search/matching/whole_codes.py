@@ -6,12 +6,12 @@ The index of every machine splits these into separate words. So exact matches ar
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.query import Query
 from pknd.finding.search.matching.exact_matches import code_patterns, item_has_pattern
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader, no_text
 
 _BOOST_FACTOR = 2.0
@@ -23,7 +23,7 @@ def boost_exact_codes(
     hits: Sequence[LocalHit],
     query: Query,
     text_of: TextLoader,
-    ranker: Callable[..., list[LocalHit]],
+    ranker: Ranker,
 ) -> list[LocalHit]:
     """Boost the hits that contain an email address or identifier ("v1.2") exactly as the query has it.
 

@@ -37,10 +37,10 @@ def matching_passages(
         query, form_statistics = add_part_terms(
             widened_query or parsed_query.query, split_compounds, statistics
         )
-        for stored, passage in zip(
-            group, select_passages(db, group, query, form_statistics, text_of), strict=True
-        ):
-            passages[stored.record.id] = (
-                embedding.choose_passage(db, stored, query, passage, text_of) if embedding else passage
-            )
+        keyword_passages = select_passages(db, group, query, form_statistics, text_of)
+        for stored, passage in zip(group, keyword_passages, strict=True):
+            if embedding:
+                passages[stored.record.id] = embedding.choose_passage(db, stored, query, passage, text_of)
+            else:
+                passages[stored.record.id] = passage
     return passages

@@ -1,4 +1,8 @@
-"""Ranking of peers' hits among the user's own (SPEC, Queries, Merging)."""
+"""Ranking of peers' hits among the user's own (SPEC, Queries, Merging).
+
+`PeerHitMerger` drops untrusted claims and updates the query's state. `_AnswerRanker` decides each hit's
+rank, from the text score that `_Scorer` gives it.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
-from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.rank import Rank, Weights
 from pkn_protocol.search.scoring import relevance_to_score
 from pkn_protocol.text.sketch import Sketch
 from pknd.finding.search.matching.exact_matches import check_phrases
@@ -56,98 +60,20 @@ class PeerHitMerger:
         view = self._people.view
         now = self._env.now()
         hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
-        # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
-        hits_to_rank = [
-            hit
-            for hit in hits
-            if hit.record.id not in state.records
-            or hit.record.author not in view.neighbours
-            or (hit.detail and hit.record.id not in state.locally_searched)
-        ]
-        # In a thread: each sketch is decoded, and texts are read from the disk.
-        matches = (
-            await self._env.store.read(lambda db: self._rank_hits(db, hits_to_rank, peer, state, view, now))
-            if hits_to_rank
-            else {}
-        )
-        for hit in hits:
-            if match := matches.get(cid := hit.record.id):
-                # The passage belongs to the best score.
-                if hit.passage:
-                    state.peer_passages[cid] = hit.passage
-                state.add_hit(
-                    match.stored, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed
-                )
-                if hit.detail and cid not in state.locally_searched:
-                    state.peer_claims[cid] = hit.detail.corrected
-            elif cid in state.ranks:
-                state.add_hit(state.records[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
-        return {cid: state.ranks[cid].score for hit in hits if (cid := hit.record.id) in state.ranks}
+        hits_to_rank = [hit for hit in hits if _needs_ranking(hit, state, view)]
 
-    def _rank_hits(
-        self,
-        db: sqlite3.Connection,
-        hits: Sequence[PeerHit],
-        peer: AuthorId,
-        state: QueryState,
-        view: PeopleView,
-        now: int,
-    ) -> dict[Cid, LocalHit]:
-        """Return the hits that match the query and may be shown, unless they rank as high already."""
-        stored_by_id = {hit.record.id: stored for hit in hits if (stored := get_record(db, hit.record.id))}
-        obsolete_ids = find_obsolete_ids(
-            db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
-        )
-        ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
-        outsiders = OutsiderRanker(db, view, weights := self._config.config.rank_weights)
+        def rank_hits(db: sqlite3.Connection) -> dict[Cid, LocalHit]:
+            weights = self._config.config.rank_weights
+            return _AnswerRanker(db, state, view, peer, now, weights, self._withheld).rank_hits(hits_to_rank)
+
         matches = {}
-        scorer = _Scorer(db, state, view)
+        if hits_to_rank:
+            # In a thread: each sketch is decoded, and texts are read from the disk.
+            matches = await self._env.store.read(rank_hits)
         for hit in hits:
-            record = hit.record
-            cid = hit.record.id
-            stored = stored_by_id.get(cid) or _wrap_unstored(record, now)
-            old_rank = state.ranks.get(cid)
-            if not stored.shown and record.author in view.leads and not stored.scope:
-                # A lead's version of another person's page is valid at the peer, though not locally.
-                stored = _wrap_unstored(record, now)
-            if cid in obsolete_ids or not (stored.head and stored.shown) or record.author in view.blocked:
-                continue
-            if stored.rowid and is_searchable(state.text_of(db, stored)):
-                state.locally_searched.add(cid)
-            claim = (
-                None if cid in state.locally_searched or record.author in view.doubted_authors else hit.detail
-            )
-            supplier = hit_source.supplier if (hit_source := state.hit_sources.get(cid)) else None
-            if old_rank and supplier in view.neighbours:
-                adjusted_rank = outsiders.adjust_rank(old_rank, stored, supplier)
-                if adjusted_rank.score > old_rank.score:
-                    matches[cid], old_rank = (
-                        LocalHit(stored, adjusted_rank.text, False, adjusted_rank),
-                        adjusted_rank,
-                    )
-            if (old_rank and not claim) or (match := scorer.match(stored, claim)) is None:
-                continue
-            text_withheld = is_withheld(db, stored, self._withheld.demoted_records)
-            rank = rank_hit(
-                db,
-                match,
-                now,
-                view.search_distances,
-                view.weights,
-                view.colleagues,
-                ratings,
-                weights,
-                text_withheld=text_withheld,
-            )
-            rank = outsiders.adjust_rank(rank, stored, supplier)
-            if claim and record.author != peer:
-                # A peer's claimed score must not profit from the higher trust in the item's author.
-                rank = min(rank, outsiders.rank_by_supplier(rank, peer), key=lambda factors: factors.score)
-            # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
-            is_estimate = record.author in view.leads and cid not in state.peer_claims
-            if old_rank is None or rank.score > old_rank.score or (claim and is_estimate):
-                matches[cid] = replace(match, rank=rank)
-        return matches
+            _add_to_state(state, hit, matches.get(hit.record.id))
+        ids = (hit.record.id for hit in hits)
+        return {cid: state.ranks[cid].score for cid in ids if cid in state.ranks}
 
 
 def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:
@@ -155,21 +81,149 @@ def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) 
 
     `is_known` means that the peer is a friend or colleague.
     """
-    sent_query = state.sent_to_peers[0] if state.sent_to_peers else state.query
+    sent_query = state.sent_query
     detail = hit.detail
-    if len(sent_query.phrases) < len(state.query.phrases) and not (
-        detail and sent_query.text == state.query.text
-    ):
+    lacks_phrases = len(sent_query.phrases) < len(state.query.phrases)
+    has_parsed_whole_text = detail and sent_query.text == state.query.text
+    if lacks_phrases and not has_parsed_whole_text:
         # The peer has not seen all phrases.
         return replace(hit, confirmed=False, detail=None)
-    if detail and not (
-        is_known
-        and all(
-            word in state.correctable_words and correction.isalnum() for word, correction in detail.corrected
-        )
-    ):
+    if detail and not (is_known and _has_valid_corrections(detail, state)):
         return replace(hit, detail=None)
     return hit
+
+
+def _has_valid_corrections(detail: HitDetail, state: QueryState) -> bool:
+    return all(
+        word in state.correctable_words and correction.isalnum() for word, correction in detail.corrected
+    )
+
+
+def _needs_ranking(hit: PeerHit, state: QueryState, view: PeopleView) -> bool:
+    cid = hit.record.id
+    if cid not in state.records:
+        return True
+    if hit.record.author not in view.neighbours:
+        # A stranger's hit is ranked again, since a nearer peer may have supplied it this time.
+        return True
+    return bool(hit.detail) and cid not in state.locally_searched
+
+
+def _add_to_state(state: QueryState, hit: PeerHit, match: LocalHit | None) -> None:
+    """Add a hit with its new rank in `match`. Without one, a known hit may still be confirmed or quoted."""
+    cid = hit.record.id
+    if match:
+        # The passage belongs to the best score.
+        if hit.passage:
+            state.peer_passages[cid] = hit.passage
+        state.add_hit(match.stored, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed)
+        if hit.detail and cid not in state.locally_searched:
+            state.peer_claims[cid] = hit.detail.corrected
+    elif cid in state.ranks:
+        state.add_hit(state.records[cid], state.ranks[cid], hit.passage, confirmed=hit.confirmed)
+
+
+class _AnswerRanker:
+    """Ranker of the hits in one answer of `peer`. It runs in a database reader thread."""
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        state: QueryState,
+        view: PeopleView,
+        peer: AuthorId,
+        now: int,
+        weights: Weights,
+        withheld: WithheldTexts,
+    ) -> None:
+        self._db = db
+        self._state = state
+        self._view = view
+        self._peer = peer
+        self._now = now
+        self._weights = weights
+        self._withheld = withheld
+        self._ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
+        self._outsiders = OutsiderRanker(db, view, weights)
+        self._scorer = _Scorer(db, state, view)
+
+    def rank_hits(self, hits: Sequence[PeerHit]) -> dict[Cid, LocalHit]:
+        """Return the hits that match the query and may be shown, unless they rank as high already."""
+        db = self._db
+        stored_by_id = {hit.record.id: get_record(db, hit.record.id) for hit in hits}
+        obsolete_ids = find_obsolete_ids(db, (hit.record for hit in hits if not stored_by_id[hit.record.id]))
+        matches = {}
+        for hit in hits:
+            cid = hit.record.id
+            stored = self._stored_or_wrapped(hit.record, stored_by_id[cid])
+            is_current = cid not in obsolete_ids and stored.head and stored.shown
+            if not is_current or hit.record.author in self._view.blocked:
+                continue
+            if stored.rowid and is_searchable(self._state.text_of(db, stored)):
+                self._state.locally_searched.add(cid)
+            match = self._improve_rank(stored, self._usable_claim(hit))
+            if match is not None:
+                matches[cid] = match
+        return matches
+
+    def _stored_or_wrapped(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
+        if stored is None:
+            return _wrap_unstored(record, self._now)
+        if not stored.shown and record.author in self._view.leads and not stored.scope:
+            # A lead's version of another person's page is valid at the peer, though not locally.
+            return _wrap_unstored(record, self._now)
+        return stored
+
+    def _usable_claim(self, hit: PeerHit) -> HitDetail | None:
+        """Return the score that the peer claims, unless the text is stored here or its author is doubted."""
+        if hit.record.id in self._state.locally_searched or hit.record.author in self._view.doubted_authors:
+            return None
+        return hit.detail
+
+    def _improve_rank(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
+        """Return a hit with its new rank, or None if this answer does not change its rank."""
+        cid = stored.record.id
+        hit_source = self._state.hit_sources.get(cid)
+        supplier = hit_source.supplier if hit_source else None
+        best_rank = self._state.ranks.get(cid)
+        improved = None
+        if best_rank and supplier in self._view.neighbours:
+            adjusted_rank = self._outsiders.adjust_rank(best_rank, stored, supplier)
+            if adjusted_rank.score > best_rank.score:
+                best_rank = adjusted_rank
+                improved = LocalHit(stored, adjusted_rank.text, False, adjusted_rank)
+        if best_rank and not claim:
+            return improved
+        match = self._scorer.match(stored, claim)
+        if match is None:
+            return improved
+        rank = self._rank_match(match, supplier, is_claimed=bool(claim))
+        # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
+        is_estimate = stored.record.author in self._view.leads and cid not in self._state.peer_claims
+        if best_rank is None or rank.score > best_rank.score or (claim and is_estimate):
+            return replace(match, rank=rank)
+        return improved
+
+    def _rank_match(self, match: LocalHit, supplier: AuthorId | None, *, is_claimed: bool) -> Rank:
+        """Combine a text score with trust, age and ratings. `is_claimed` means that it is the peer's."""
+        view = self._view
+        rank = rank_hit(
+            self._db,
+            match,
+            self._now,
+            view.search_distances,
+            view.weights,
+            view.colleagues,
+            self._ratings,
+            self._weights,
+            text_withheld=is_withheld(self._db, match.stored, self._withheld.demoted_records),
+        )
+        rank = self._outsiders.adjust_rank(rank, match.stored, supplier)
+        if is_claimed and match.stored.record.author != self._peer:
+            # A peer's claimed score must not profit from the higher trust in the item's author.
+            supplier_rank = self._outsiders.rank_by_supplier(rank, self._peer)
+            return min(rank, supplier_rank, key=lambda factors: factors.score)
+        return rank
 
 
 class _Scorer:
@@ -183,17 +237,21 @@ class _Scorer:
         self._order_booster = WordOrderBooster(state.query, state.statistics)
 
     def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
+        """Return a hit with its text score, or None if it fails the filters, words or phrases."""
         db = self._db
         state = self._state
         if not passes_filter(state.filters, stored.record):
             return None
         text_of = state.text_of if stored.rowid else no_text
-        score = (
-            relevance_to_score(claim.relevance, state.sent_terms_weight())
-            if claim
-            else self._local_score(stored, text_of)
-        )
-        if score is None or (verdict := check_phrases(db, stored, state.query, text_of)) is False:
+        if claim:
+            score: float | None = relevance_to_score(claim.relevance, state.sent_terms_weight())
+        else:
+            score = self._local_score(stored, text_of)
+        if score is None:
+            return None
+        # None means that the phrases could not be checked.
+        verdict = check_phrases(db, stored, state.query, text_of)
+        if verdict is False:
             return None
         if state.embedding is not None:
             score = state.embedding.blend_score(db, stored, score)
@@ -207,7 +265,9 @@ class _Scorer:
         stems = None if has_page(record) else _sketch_from_text(db, stored, state)
         query = state.multilingual_query or state.query
         score = text_score(scored_record, query, state.statistics, stems, web_page_stems(db, record))
-        if score is None or (stored.rowid and not self._collision_check.is_real_match(db, stored, text_of)):
+        if score is None:
+            return None
+        if stored.rowid and not self._collision_check.is_real_match(db, stored, text_of):
             return None
         return score + self._order_booster.boost_for(db, stored, text_of)
 
@@ -218,12 +278,9 @@ def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: Query
     The item is then scored by this sketch instead of the one that its author published.
     """
     item = stored.record.body
-    if (
-        not stored.rowid
-        or not isinstance(item, Item)
-        or item.payload is None
-        or item.payload.size > FIRST_READ_BYTES
-    ):
+    if not stored.rowid or not isinstance(item, Item):
+        return None
+    if item.payload is None or item.payload.size > FIRST_READ_BYTES:
         return None
     vector = load_term_vector(db, stored, item, state.text_of)
     return None if vector is None else vector.sketch()

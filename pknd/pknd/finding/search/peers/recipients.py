@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 from dataclasses import replace
 
 from pkn_protocol.control.query import QueryResult, Scope
@@ -33,50 +34,52 @@ class Recipients:
     ) -> None:
         self._view = view
         self._sync = sync
-        self._audience = audience = PUBLIC if circle is None else find_audience(view, circle)
-        self._readers = None if audience == PUBLIC else view.readers(audience) | {view.me}
-        # One hop reaches the readers, and lets none of them forward.
-        self.budget = Budget() if self._readers is None else Budget(hops=1)
+        self._audience = PUBLIC if circle is None else find_audience(view, circle)
+        self._readers: AbstractSet[AuthorId] | None = None
+        """The readers of the audience that is searched, or None if the search is not limited to one."""
+        self.budget = Budget()
+        if self._audience != PUBLIC:
+            self._readers = view.readers(self._audience) | {view.me}
+            # One hop reaches the readers, and lets none of them forward.
+            self.budget = Budget(hops=1)
         self.peers = {
             connection.peer.device: connection
-            for connection in (() if scope is Scope.LOCAL else connections)
-            if self._may_read(person := connection.peer.author)
-            and (scope is Scope.EVERYONE or person in view.trust_network or person in view.queried_colleagues)
+            for connection in connections
+            if self._may_ask(connection.peer.author, scope)
         }
 
     def likely_recipient_names(self, query_text: str) -> tuple[str, ...]:
         """Name the people whom a query will probably ask. Any colleague may have to confirm a phrase."""
-        return self._person_names(
-            connection
-            for connection in self.peers.values()
-            if connection.peer.author not in self._view.circle_only_people
-            or self._may_have_new_items(connection)
-            or '"' in query_text
-        )
+        has_quotes = '"' in query_text
+        likely = []
+        for connection in self.peers.values():
+            is_only_colleague = connection.peer.author in self._view.circle_only_people
+            if not is_only_colleague or self._may_have_new_items(connection) or has_quotes:
+                likely.append(connection)
+        return self._peer_names(likely)
 
     def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
         """Describe each peer by the facts that decide whether and when it is asked."""
         # These authors have the missing texts, so they can confirm the quoted phrases.
         confirming_authors = state.unconfirmed_authors(limit)
-        score_by_author: dict[AuthorId, float] = {}
-        for cid, rank in state.ranks.items():
-            author = state.records[cid].record.author
-            score_by_author[author] = score_by_author.get(author, 0.0) + rank.score
-        return [
-            PeerCandidate(
+        score_by_author = _sum_scores_by_author(state)
+        candidates = []
+        for device, connection in self.peers.items():
+            author = connection.peer.author
+            candidate = PeerCandidate(
                 device,
-                author := connection.peer.author,
-                self._view.search_distances.get(author),
-                score_by_author.get(author, 0.0),
+                author,
+                distance=self._view.search_distances.get(author),
+                promise=score_by_author.get(author, 0.0),
                 unknown=self._may_have_new_items(connection),
                 rtt_ms=connection.rtt_ms,
-                silences=int(not fan_out.is_worth_waiting_for(connection)),
+                silences=0 if fan_out.is_worth_waiting_for(connection) else 1,
                 confirms=author in confirming_authors,
                 knows_others=self._knows_others(connection),
                 colleague=author in self._view.circle_only_people,
             )
-            for device, connection in self.peers.items()
-        ]
+            candidates.append(candidate)
+        return candidates
 
     def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
         """Add to a result the names of the people who were asked, and of those whose answers are missing."""
@@ -84,28 +87,19 @@ class Recipients:
         answers = fan_out.final_parts
         asked = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
-        colleagues = (
-            (view.queried_colleagues | asked) & view.circle_only_people if self._readers is None else set()
-        )
-        with_nothing_new = {
-            connection.peer.author
-            for connection in self.peers.values()
-            if not self._may_have_new_items(connection)
-        }
+        colleagues = self._colleagues_to_report(asked)
         return replace(
             result,
-            asked=self._person_names(fan_out.requests),
-            forwarders=self._person_names(peer for peer, part in fan_out.parts if part.has_more),
-            silent=self._person_names(fan_out.requests.keys() - answers.keys()),
-            silent_behind=self._person_names(peer for peer, part in answers.items() if part.is_partial),
-            offline=tuple(sorted(map(view.peer_label, filter(self._may_read, view.trusted - connected)))),
-            unasked=tuple(sorted(map(view.peer_label, connected - asked - view.circle_only_people))),
-            unasked_behind=self._person_names(
-                peer for peer, part in answers.items() if part.is_cut_by_budget
-            ),
+            asked=self._peer_names(fan_out.requests),
+            forwarders=self._peer_names(peer for peer, part in fan_out.parts if part.has_more),
+            silent=self._peer_names(fan_out.requests.keys() - answers.keys()),
+            silent_behind=self._peer_names(peer for peer, part in answers.items() if part.is_partial),
+            offline=self._names(person for person in view.trusted - connected if self._may_read(person)),
+            unasked=self._names(connected - asked - view.circle_only_people),
+            unasked_behind=self._peer_names(peer for peer, part in answers.items() if part.is_cut_by_budget),
             colleagues=len(colleagues),
             colleagues_asked=len(colleagues & asked),
-            colleagues_missed=len(colleagues - asked - with_nothing_new),
+            colleagues_missed=len(colleagues - asked - self._people_with_nothing_new()),
             offered_teams=self._team_labels(ask_setting=None),
             teams_off=self._team_labels(ask_setting=False),
         )
@@ -116,11 +110,11 @@ class Recipients:
         A search within one audience offers only that audience.
         """
         view = self._view
-        teams = [team.id for team in view.circles.values() if not followed_team(team)]
-        audiences = (TRUSTED, *teams) if self._readers is None else (self._audience,)
         groups: list[str] = []
         people: set[AuthorId] = set()
-        for audience in filter(view.readers, audiences):
+        for audience in self._searched_audiences():
+            if not view.readers(audience):
+                continue
             team = view.circles.get(audience)
             if audience in view.teams_of_two:
                 # A later member would read the team's past.
@@ -131,21 +125,52 @@ class Recipients:
                 groups.append(circle_label(view, team))
         return (*groups, *sorted(person_label(view, person) for person in people))
 
+    def _searched_audiences(self) -> list[str]:
+        if self._readers is not None:
+            return [self._audience]
+        teams = [team.id for team in self._view.circles.values() if not followed_team(team)]
+        return [TRUSTED, *teams]
+
+    def _colleagues_to_report(self, asked: AbstractSet[AuthorId]) -> AbstractSet[AuthorId]:
+        """Return the people who get queries only as colleagues. A search within an audience reports none."""
+        if self._readers is not None:
+            return set()
+        return (self._view.queried_colleagues | asked) & self._view.circle_only_people
+
+    def _people_with_nothing_new(self) -> set[AuthorId]:
+        return {
+            connection.peer.author
+            for connection in self.peers.values()
+            if not self._may_have_new_items(connection)
+        }
+
     def _team_labels(self, *, ask_setting: bool | None) -> tuple[str, ...]:
+        """Name the teams with this setting for queries, if it matters for any member. None means unset."""
+        if self._readers is not None:
+            return ()
         view = self._view
-        return tuple(
-            circle_label(view, team)
-            for team in (view.circles.values() if self._readers is None else ())
-            if view.queried_teams.get(team.id) is ask_setting
-            and team.id not in view.teams_of_two
-            and not followed_team(team)
-            and not view.circle_only_people.isdisjoint(view.members(team.id))
-        )
+        labels = []
+        for team in view.circles.values():
+            if view.queried_teams.get(team.id) is not ask_setting:
+                continue
+            if team.id in view.teams_of_two or followed_team(team):
+                continue
+            if not view.circle_only_people.isdisjoint(view.members(team.id)):
+                labels.append(circle_label(view, team))
+        return tuple(labels)
+
+    def _may_ask(self, person: AuthorId, scope: Scope) -> bool:
+        if scope is Scope.LOCAL or not self._may_read(person):
+            return False
+        if scope is Scope.EVERYONE:
+            return True
+        return person in self._view.trust_network or person in self._view.queried_colleagues
 
     def _may_read(self, person: AuthorId) -> bool:
         return self._readers is None or person in self._readers
 
     def _knows_others(self, connection: Connection) -> bool:
+        """Tell whether a peer can answer with items by authors whom the user does not know."""
         is_known = connection.peer.author in self._view.neighbours
         return self._readers is None and is_known and self._sync.knows_other_authors(connection)
 
@@ -157,7 +182,16 @@ class Recipients:
         )
         return not is_in_step or self._knows_others(connection)
 
-    def _person_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
-        return tuple(
-            sorted(map(self._view.peer_label, {connection.peer.author for connection in connections}))
-        )
+    def _peer_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
+        return self._names({connection.peer.author for connection in connections})
+
+    def _names(self, people: Iterable[AuthorId]) -> tuple[str, ...]:
+        return tuple(sorted(self._view.peer_label(person) for person in people))
+
+
+def _sum_scores_by_author(state: QueryState) -> dict[AuthorId, float]:
+    scores: dict[AuthorId, float] = {}
+    for cid, rank in state.ranks.items():
+        author = state.records[cid].record.author
+        scores[author] = scores.get(author, 0.0) + rank.score
+    return scores

@@ -1,19 +1,24 @@
-"""Answering of peers' queries, from the local index and from peers that the asker cannot reach."""
+"""Answering of peers' queries, from the local index and from peers that the asker cannot reach.
+
+`Responder` decides which documents the asker may read. `answer_query` searches them.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Container, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
-from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory
+from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, MatchResult
+from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
@@ -27,6 +32,8 @@ from pknd.storage.store.index.catalogue import DocumentGroup
 from pknd.storage.store.records.lookup import ItemFilter
 
 _MAX_ANSWER_HITS = 50
+_DocsByCorrection = Mapping[tuple[str, str], Container[int]]
+"""For each (typed word, correction), the documents that have the corrected word."""
 
 
 class LocalAnswer(NamedTuple):
@@ -75,28 +82,59 @@ class Responder:
             forwarding.cancel()
 
     def _answer_locally(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> LocalAnswer:
+        """Search the documents that the asker may read. This runs in a database reader thread."""
         view = self._people.view
         asker = connection.peer.author
         has_key = cache(partial(self._sync.may_see, connection))
-        leads = view.leads if view.leads and _may_include_leads(view, asker, ask) else {}
+        leads: Collection[AuthorId] = ()
+        if view.leads and _may_include_leads(view, asker, ask):
+            leads = view.leads
 
         def is_readable(group: DocumentGroup) -> bool:
-            if not group.scope and group.author in leads:
+            is_public = not group.scope
+            if is_public and group.author in leads:
                 return True
-            return not (ask.public and group.scope) and has_key(group.scope) and _may_read(view, asker, group)
+            if ask.public and not is_public:
+                return False
+            return has_key(group.scope) and _may_read(view, asker, group)
 
         subset = self._matcher_factory.catalogue.readable_subset(db, is_readable)
-        matcher = self._matcher_factory.for_subset(
-            db, subset, cached_text_loader(self._texts.read_text), leads=bool(leads)
-        )
+        text_of = cached_text_loader(self._texts.read_text)
+        matcher = self._matcher_factory.for_subset(db, subset, text_of, leads=bool(leads))
         return answer_query(matcher, ask, self._env.now(), leads)
+
+
+def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
+    """Find the hits for a peer's query. `leads` are the authors whose summaries may answer without a text."""
+    filters = _filters_of(ask, now)
+    limit = min(ask.limit, _MAX_ANSWER_HITS)
+    query_text = _text_of_query(ask)
+    try:
+        parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
+    except BadQuery:
+        return LocalAnswer()
+    result = matcher.match(parsed_query, filters, limit + SPARE_MATCHES)
+    result = replace(result, hits=result.hits[:limit])
+    items = [hit.stored for hit in result.hits]
+    ids_with_text = {
+        stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))
+    }
+    lead_summary_ids = {stored.record.id for stored in items if stored.record.author in leads} - ids_with_text
+    # The asker gets a summary's excerpt anyway. As a passage it would hide a better one from another peer.
+    items_to_quote = [stored for stored in items if stored.record.id not in lead_summary_ids]
+    passages = matching_passages(
+        matcher.db, items_to_quote, parsed_query, result.statistics, result.compound_docs, matcher.text_of
+    )
+    docs_by_correction = _find_corrected_docs(matcher, parsed_query)
+    hits = _build_hits(ask, result, passages, docs_by_correction, lead_summary_ids)
+    return LocalAnswer(trim_to_budget(hits, ask), ids_with_text, lead_summary_ids)
 
 
 def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
     """Tell whether leads' summaries may answer a query. They lack word order, so they match no phrases."""
     if asker not in view.neighbours or ask.public or ask.phrases or ask.excluded_phrases:
         return False
-    return not has_phrase(rebuild_query_text(query_of(ask)[0]))
+    return not has_phrase(_text_of_query(ask))
 
 
 def _build_second_part(
@@ -116,41 +154,49 @@ def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     # A former reader has the old key, under which recognised words may still arrive.
     if audience in view.circles and asker not in view.members(audience):
         return False
-    if audience == TRUSTED and author == view.me != asker and asker not in view.trusted:
+    is_own_for_friends = audience == TRUSTED and author == view.me
+    if is_own_for_friends and asker != view.me and asker not in view.trusted:
         return False
+    if author == asker:
+        return True
+    if asker in view.neighbours:
+        return author in view.neighbours
     # A stranger must not learn who the user's colleagues are.
-    return author == asker or author in (view.neighbours if asker in view.neighbours else view.trust_network)
+    return author in view.trust_network
 
 
-def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
-    """Find the hits for a peer's query."""
+def _text_of_query(ask: m.Ask) -> str:
+    query, _ = query_of(ask)
+    return rebuild_query_text(query)
+
+
+def _filters_of(ask: m.Ask, now: int) -> ItemFilter:
     filters = ItemFilter(ask.tags, ask.author, ask.kind, ask.since, None, now, only_author_tags=True)
-    filters = replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
-    limit = min(ask.limit, _MAX_ANSWER_HITS)
-    query_text = rebuild_query_text(query_of(ask)[0])
-    try:
-        parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
-    except BadQuery:
-        return LocalAnswer()
-    result = matcher.match(parsed_query, filters, limit + SPARE_MATCHES)
-    items = [hit.stored for hit in result.hits[:limit]]
-    ids_with_text = {
-        stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))
-    }
-    lead_summary_ids = {stored.record.id for stored in items if stored.record.author in leads} - ids_with_text
-    # The asker gets a summary's excerpt anyway. As a passage it would hide a better one from another peer.
-    items_to_quote = [stored for stored in items if stored.record.id not in lead_summary_ids]
-    passages = matching_passages(
-        matcher.db, items_to_quote, parsed_query, result.statistics, result.compound_docs, matcher.text_of
-    )
+    return replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
+
+
+def _find_corrected_docs(matcher: Matcher, parsed_query: ParsedQuery) -> _DocsByCorrection:
     stems = {term.word: term.stems for term in parsed_query.query.terms}
-    docs_by_correction = {
+    return {
         (typo.word, typo.instead): matcher.index.documents_with_any(stems[typo.word])
         for typo in parsed_query.corrections
     }
-    asker_weight = sum(query_of(ask)[1].weights()) if lead_summary_ids else 0.0
+
+
+def _build_hits(
+    ask: m.Ask,
+    result: MatchResult,
+    passages: Mapping[Cid, Passage | None],
+    docs_by_correction: _DocsByCorrection,
+    lead_summary_ids: Collection[Cid],
+) -> list[m.AnswerHit]:
+    """Turn local hits into those of an answer, each with its passage and the corrections that found it."""
+    asker_weight = 0.0
+    if lead_summary_ids:
+        _, asker_statistics = query_of(ask)
+        asker_weight = sum(asker_statistics.weights())
     hits = []
-    for hit in result.hits[:limit]:
+    for hit in result.hits:
         cid = hit.stored.record.id
         passage = passages.get(cid)
         detail = m.HitDetail(
@@ -159,9 +205,9 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
             passage.seconds if passage else None,
             tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
         )
-        # A lead's hit is compared with forwarded ones, which are on the asker's scale.
-        score = (
-            relevance_to_score(detail.relevance, asker_weight) if cid in lead_summary_ids else hit.text_score
-        )
+        score = hit.text_score
+        if cid in lead_summary_ids:
+            # A lead's hit is compared with forwarded ones, which are on the asker's scale.
+            score = relevance_to_score(detail.relevance, asker_weight)
         hits.append(build_answer_hit(cid, score, passage, detail, confirmed=hit.confirmed))
-    return LocalAnswer(trim_to_budget(hits, ask), ids_with_text, lead_summary_ids)
+    return hits

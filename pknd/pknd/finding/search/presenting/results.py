@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
-from itertools import starmap
 from typing import Any
 
 from pkn_protocol.control.query import (
@@ -17,8 +16,10 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.variants import VariantGroup
 from pkn_protocol.values import value_class
+from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.comments import present_comments
 from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.passages.sections import url_fragment
@@ -58,86 +59,106 @@ class Presenter:
         ids = [group.shown.record.id for group in groups]
         self._find_passages(db, ids)
         summaries = [self._summary_fields(db, cid) for cid in ids]
-        hits = tuple(self._build_hit(db, *pair) for pair in zip(groups, summaries, strict=True))
-        corrections = self.state.list_corrections(ids)
-        return DisplayedResults(
-            hits, self.state.remaining_suggestions(corrections) if final else (), corrections
+        hits = tuple(
+            self._build_hit(db, group, summary) for group, summary in zip(groups, summaries, strict=True)
         )
+        corrections = self.state.list_corrections(ids)
+        suggestions = self.state.remaining_suggestions(corrections) if final else ()
+        return DisplayedResults(hits, suggestions, corrections)
+
+    def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
+        """Select local passages for the hits that need one, and cache them in the query's state."""
+        state = self.state
+        state.passages |= matching_passages(
+            db,
+            [state.records[cid] for cid in ids if self._needs_passage(db, cid)],
+            state.parsed_query,
+            state.statistics,
+            state.compound_docs,
+            state.text_of,
+            state.embedding,
+        )
+
+    def _needs_passage(self, db: sqlite3.Connection, cid: Cid) -> bool:
+        state = self.state
+        if cid in state.passages:
+            return False
+        # A peer's passage is better than an excerpt, but only a local text tells the section.
+        return cid not in state.peer_passages or bool(state.text_of(db, state.records[cid]))
 
     def _build_hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
         state = self.state
         cid = group.shown.record.id
         rank = state.ranks[cid]
         stored = state.records[cid]
-        local_passage = state.passages.get(cid)
-        peer_passage = state.peer_passages.get(cid)
-        passage = (
-            (peer_passage or local_passage) if cid in state.peer_claims else (local_passage or peer_passage)
-        )
-        comments = state.comments.get(stored.record.item_id, ())
+        item_id = stored.record.item_id
+        comments = state.comments.get(item_id, ())
         embedding = state.embedding
-        place = place_of(db, stored.record.item_id)
+        place = place_of(db, item_id)
         return Hit(
             **summary,
-            folder=(place and place.path) or TOP,
-            attached_to=parent_note(db, stored.record.item_id) if place and place.is_attached else None,
+            folder=place.path if place and place.path else TOP,
+            attached_to=parent_note(db, item_id) if place and place.is_attached else None,
             score=rank.score,
-            passage=None if passage is None else passage.text,
-            marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
-            section="" if passage is None else passage.section,
-            fragment="" if passage is None else url_fragment(passage),
-            page=None if passage is None else passage.page,
-            seconds=None if passage is None else passage.seconds,
+            **_passage_fields(self._choose_passage(cid)),
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in state.confirmed,
             by_meaning=embedding is not None and embedding.is_found_by_meaning_only(cid),
             text_parts=embedding.explain_score(cid) if embedding and self.request.explain else None,
             remarks=present_comments(db, stored, comments, state.query, state.statistics, self.view),
-            variants=tuple(
-                Variant(
-                    **self._summary_fields(db, variant.record.id),
-                    score=state.ranks[variant.record.id].score,
-                    likeness=likeness.value,
-                )
-                for variant, likeness in group.variants[:MAX_VARIANTS]
-            ),
+            variants=self._build_variants(db, group),
         )
 
+    def _choose_passage(self, cid: Cid) -> Passage | None:
+        """Prefer the passage from the machine that scored the hit."""
+        local_passage = self.state.passages.get(cid)
+        peer_passage = self.state.peer_passages.get(cid)
+        if cid in self.state.peer_claims:
+            return peer_passage or local_passage
+        return local_passage or peer_passage
+
+    def _build_variants(self, db: sqlite3.Connection, group: VariantGroup) -> tuple[Variant, ...]:
+        variants = []
+        for variant, likeness in group.variants[:MAX_VARIANTS]:
+            cid = variant.record.id
+            summary = self._summary_fields(db, cid)
+            variants.append(Variant(**summary, score=self.state.ranks[cid].score, likeness=likeness.value))
+        return tuple(variants)
+
     def _summary_fields(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
+        """Return the fields of a record's summary, with the peers that supplied it in this query."""
         cached = self.state.summaries
         if cid not in cached:
             cached[cid] = summary_fields(summary_of(db, self.state.records[cid], self.view, self.holders))
-        values = dict(cached[cid])
-        if (
-            hit_source := self.state.hit_sources.get(cid)
-        ) and hit_source.record.author not in self.view.neighbours:
-            author = hit_source.record.author
-            name = hit_source.claimed_name
-            values["through"] = supplier_name(self.view, hit_source.supplier) or values["through"]
-            if name and author not in self.view.names and author not in self.view.known_people:
-                values |= {"author_name": name, "author_claimed": True}
-        if devices := self.sources.get(cid):
-            values["sources"] = tuple(
-                dict.fromkeys((*values["sources"], *(device.hex() for device in devices)))
-            )
-        return values
+        fields = dict(cached[cid])
+        hit_source = self.state.hit_sources.get(cid)
+        if hit_source and hit_source.record.author not in self.view.neighbours:
+            self._add_origin(fields, hit_source)
+        devices = self.sources.get(cid)
+        if devices:
+            sources = [*fields["sources"], *(device.hex() for device in devices)]
+            fields["sources"] = tuple(dict.fromkeys(sources))
+        return fields
 
-    def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
-        state = self.state
-        text_of = self.state.text_of
-        # A peer's passage is better than an excerpt, but only a local text tells the section.
-        without_passage = [
-            state.records[cid]
-            for cid in ids
-            if cid not in state.passages
-            and (cid not in state.peer_passages or text_of(db, state.records[cid]))
-        ]
-        state.passages |= matching_passages(
-            db,
-            without_passage,
-            state.parsed_query,
-            state.statistics,
-            state.compound_docs,
-            text_of,
-            state.embedding,
-        )
+    def _add_origin(self, fields: dict[str, Any], hit_source: HitSource) -> None:
+        """Name the supplier of a distant author's hit, and an unknown author by the name that they claim."""
+        author = hit_source.record.author
+        name = hit_source.claimed_name
+        fields["through"] = supplier_name(self.view, hit_source.supplier) or fields["through"]
+        if name and author not in self.view.names and author not in self.view.known_people:
+            fields["author_name"] = name
+            fields["author_claimed"] = True
+
+
+def _passage_fields(passage: Passage | None) -> dict[str, Any]:
+    """Return the fields of a `Hit` that describe its passage."""
+    if passage is None:
+        return {"passage": None, "marks": (), "section": "", "fragment": "", "page": None, "seconds": None}
+    return {
+        "passage": passage.text,
+        "marks": tuple(Mark(start, end) for start, end in passage.marks),
+        "section": passage.section,
+        "fragment": url_fragment(passage),
+        "page": passage.page,
+        "seconds": passage.seconds,
+    }

@@ -1,0 +1,227 @@
+"""First step of the user's query: the search of the local index, in as many passes as it needs."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.search.query import Term, parse_query, sent_part
+from pkn_protocol.search.variants import VariantGroup, Variants
+from pkn_protocol.text.languages import STEMMERS
+from pknd.finding.search.far_reranking import hits_to_collect
+from pknd.finding.search.matching.accents import with_accent_variants
+from pknd.finding.search.matching.answering import is_solved
+from pknd.finding.search.matching.local import statistics_for_peers
+from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory
+from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
+from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.texts import ItemTextReader, TextLoader, cached_text_loader
+from pknd.finding.search.matching.unread_documents import has_unindexed
+from pknd.finding.search.meaning.service import MeaningSearch
+from pknd.finding.search.peers.recent_hits import RecentHits
+from pknd.finding.search.presenting.results import DisplayedResults, Presenter
+from pknd.finding.search.query_state import QueryState
+from pknd.library.reading.summaries import SourceDevices
+from pknd.network.contents.fetcher import Fetcher
+from pknd.network.sync.service import Sync
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import ItemFilter
+
+if TYPE_CHECKING:
+    from pknd.finding.search.meaning.ranking import QueryEmbedding
+
+_MATCHES_PER_SHOWN_HIT = 4
+"""Number of matches examined for each hit shown, since several may be copies of one text."""
+_SPARE_MATCHES_FOR_MEANING = 60
+"""Extra matches to collect in the first pass, as many as the ranking by meaning may push down."""
+_MAX_INLINE_MATCHES = 100
+"""Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
+
+
+class LocalSearch:
+    """Search of the local index for the user's queries."""
+
+    def __init__(
+        self,
+        env: Environment,
+        config: ConfigFile,
+        people: CurrentView,
+        sync: Sync,
+        fetcher: Fetcher,
+        holders: Callable[[], SourceDevices],
+        meaning: MeaningSearch,
+        recent_hits: RecentHits,
+        matchers: MatcherFactory,
+    ) -> None:
+        self._env = env
+        self._config = config
+        self._people = people
+        self._sync = sync
+        self._fetcher = fetcher
+        self._holders = holders
+        self._meaning = meaning
+        self._recent_hits = recent_hits
+        self._matchers = matchers
+        self._texts = ItemTextReader(env.store.files)
+
+    async def search(
+        self, request: QueryRequest, *, is_local_only: bool
+    ) -> tuple[QueryState, DisplayedResults | None]:
+        """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
+
+        `is_local_only` means that no peer will be asked, so these hits are final.
+        """
+        search = await self._begin(request, is_local_only=is_local_only)
+        while True:
+            state, shown = await self._env.store.read(lambda db: self._run_pass(db, search))
+            groups = await state.get_groups(search.view, request)
+            if search.has_enough_hits(state, groups):
+                return state, shown
+            # Copies of a few texts must not keep all others out.
+            search.raise_limit()
+
+    async def _begin(self, request: QueryRequest, *, is_local_only: bool) -> _Search:
+        embedding = None
+        meaning_problem = ""
+        if not request.words_only:
+            embedding, meaning_problem = await self._meaning.embed_query(request.query)
+        return _Search(
+            request=request,
+            is_local_only=is_local_only,
+            embedding=embedding,
+            meaning_problem=meaning_problem,
+            view=self._people.view,
+            holders=self._holders(),
+            # Before the search, which misses the items that arrive while it runs.
+            items_arriving=self._are_items_arriving(),
+            # Cache texts and comparisons of sketches, since both are needed again to show the hits.
+            text_of=cached_text_loader(self._texts.read_text),
+            variants=Variants(),
+            limit=_first_limit(request, embedding),
+        )
+
+    def _are_items_arriving(self) -> bool:
+        return self._fetcher.is_fetching_new or not self._sync.is_caught_up(compared=True)
+
+    def _run_pass(
+        self, db: sqlite3.Connection, search: _Search
+    ) -> tuple[QueryState, DisplayedResults | None]:
+        """Collect up to `search.limit` matches. This runs in a database reader thread."""
+        request = search.request
+        view = search.view
+        leads = may_find_leads(db, view, request, self._env.now(), self._recent_hits.claimed_names)
+        matcher = self._matchers.for_user(db, view, self._config.config, search.text_of, leads=leads)
+        parsed_query, filters = parse_request(
+            matcher, view, request, self._env.now(), self._recent_hits.claimed_names
+        )
+        state = search.collect_hits(matcher, parsed_query, filters)
+        if not search.is_local_only:
+            _prepare_for_peers(state, matcher, as_typed=request.as_typed)
+        return state, search.present_if_cheap(db, state)
+
+
+@dataclass(slots=True)
+class _Search:
+    """Inputs and caches that the passes of one search share. `limit` is the number of matches to collect."""
+
+    request: QueryRequest
+    is_local_only: bool
+    embedding: QueryEmbedding | None
+    meaning_problem: str
+    view: PeopleView
+    holders: SourceDevices
+    items_arriving: bool
+    text_of: TextLoader
+    variants: Variants
+    limit: int
+
+    def collect_hits(self, matcher: Matcher, parsed_query: ParsedQuery, filters: ItemFilter) -> QueryState:
+        """Match the query, and return a new state that has its hits."""
+        db = matcher.db
+        # The next keystroke replaces the hits of an unfinished word, so they are not rescored.
+        rescore = not _is_typing(self.request)
+        result = matcher.match(
+            parsed_query, filters, self.limit, rescore=rescore, in_comments=True, embedding=self.embedding
+        )
+        state = QueryState(
+            query=parsed_query.query,
+            statistics=result.statistics,
+            sent_to_peers=None,
+            filters=filters,
+            parsed_query=parsed_query,
+            compound_docs=result.compound_docs,
+            comments=result.comments,
+            text_of=self.text_of,
+            variants=self.variants,
+            embedding=self.embedding,
+            meaning_problem=self.meaning_problem,
+            items_arriving=self.items_arriving or has_unindexed(db),
+            solved={hit.stored.record.item_id for hit in result.hits if is_solved(db, hit.stored, self.view)},
+        )
+        for hit in result.hits:
+            state.add_hit(hit.stored, hit.rank, None, confirmed=hit.confirmed)
+        return state
+
+    def present_if_cheap(self, db: sqlite3.Connection, state: QueryState) -> DisplayedResults | None:
+        """Build the displayed hits, unless there are too many to compare here or another pass will follow."""
+        if len(state.records) > _MAX_INLINE_MATCHES:
+            return None
+        groups = state.update_groups(self.view, self.request)
+        if not self.has_enough_hits(state, groups):
+            return None
+        presenter = Presenter(self.request, state, self.view, self.holders, {})
+        return presenter.build_results(db, groups, final=self.is_local_only)
+
+    def has_enough_hits(self, state: QueryState, groups: Sequence[VariantGroup]) -> bool:
+        """Tell whether the result is full, or another pass could add nothing."""
+        is_full = len(groups) >= self.request.limit
+        has_all_matches = len(state.records) < self.limit
+        return is_full or has_all_matches or self.limit >= MAX_MATCHES
+
+    def raise_limit(self) -> None:
+        """Let the next pass collect more matches."""
+        self.limit *= _MATCHES_PER_SHOWN_HIT
+        if self.limit * _MATCHES_PER_SHOWN_HIT > MAX_MATCHES:
+            # The last try would repeat all the work of this one.
+            self.limit = MAX_MATCHES
+
+
+def _is_typing(request: QueryRequest) -> bool:
+    return request.words_only and request.query.endswith("*")
+
+
+def _first_limit(request: QueryRequest, embedding: QueryEmbedding | None) -> int:
+    """Return the number of matches to collect in the first pass."""
+    if embedding is not None:
+        spare_matches = _SPARE_MATCHES_FOR_MEANING
+    elif _is_typing(request):
+        spare_matches = request.limit // 4
+    else:
+        spare_matches = max(SPARE_MATCHES, request.limit // 4)
+    limit = min(request.limit * _MATCHES_PER_SHOWN_HIT, request.limit + spare_matches)
+    return hits_to_collect(embedding, limit)
+
+
+def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
+    """Prepare a query for peers: stem its words in all languages of sketches, without local expansions."""
+    query = state.query
+    plain = parse_query(query.text, STEMMERS)
+    state.sent_to_peers = sent_part(
+        plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)
+    )
+    plain = with_accent_variants(plain, STEMMERS, None)
+    terms = tuple(
+        Term(
+            local_term.word,
+            local_term.stems | plain_term.stems,
+            (local_term.local - plain_term.stems) | plain_term.local,
+        )
+        for local_term, plain_term in zip(query.terms, plain.terms, strict=True)
+    )
+    state.multilingual_query = replace(query, terms=terms, excluded=query.excluded + plain.excluded)
+    state.correctable_words = () if as_typed else state.parsed_query.unknown_words
