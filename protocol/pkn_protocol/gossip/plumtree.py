@@ -22,6 +22,9 @@ This is Plumtree ("Epidemic Broadcast Trees", Leitão, Pereira, Rodrigues 2007) 
   cuts a link from its author's tree. It also cuts it from the shared tree if all neighbours there want the
   author, or if a second author's duplicate follows.
 - **Batches.** Records, ids and grafts travel in batches. A comparison recovers anything beyond the bounds.
+
+`Broadcast` lists its events first. Their steps follow: relaying, then handling pushes, announcements and
+grafts.
 """
 
 from __future__ import annotations
@@ -41,12 +44,12 @@ from pkn_protocol.gossip.effects import (
 )
 from pkn_protocol.gossip.history import Entry, History, Name, State
 from pkn_protocol.gossip.limits import BroadcastLimits
-from pkn_protocol.gossip.missing import Grafts, MissingRecords
+from pkn_protocol.gossip.missing import Grafts, Missing, MissingRecords
 from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.gossip.trees import Trees
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId, short_id
 from pkn_protocol.sync.spreading import ArrivalMode
-from pkn_protocol.values import value_class
+from pkn_protocol.values import dataclass, value_class
 
 
 @value_class
@@ -58,6 +61,22 @@ class Counts:
     queued: int
     neighbours: int
     eager: int
+
+
+@dataclass(slots=True)
+class _PushTally:
+    """The records of one push, counted by the reason for which they arrived."""
+
+    by_tree: int = 0
+    """New, and not requested outside the tree."""
+    requested: int = 0
+    """New, and requested from this neighbour outside the tree."""
+    late: int = 0
+    """Known through a request or comparison, so that they indicate no cycle."""
+    duplicates: int = 0
+    """Known otherwise, so that they indicate a cycle."""
+    nearest: tuple[int, DeviceId] | None = None
+    """Hops and announcer of the shortest announced path of a record that the tree delivered."""
 
 
 class Broadcast:
@@ -88,18 +107,15 @@ class Broadcast:
         self.next_wake: int | None = None
         """Time of the next `timer` call."""
 
-    def _next_due(self) -> int | None:
-        times = (self._announcements.next_due(), self._missing.next_due(), self._trees.health.next_due())
-        return min((time for time in times if time is not None), default=None)
-
     @property
     def counts(self) -> Counts:
+        """The current sizes of the broadcast's state."""
         return Counts(
-            len(self._history),
-            len(self._missing),
-            sum(len(n.queue) for n in self._neighbours),
-            len(self._neighbours),
-            sum(n.branch.shared for n in self._neighbours),
+            remembered=len(self._history),
+            missing=len(self._missing),
+            queued=sum(len(neighbour.queue) for neighbour in self._neighbours),
+            neighbours=len(self._neighbours),
+            eager=sum(1 for neighbour in self._neighbours if neighbour.branch.shared),
         )
 
     def neighbour_up(self, device: DeviceId, now: int, *, speaks: bool = True) -> Effects:
@@ -109,11 +125,13 @@ class Broadcast:
         """
         if self._neighbours.get(device) is not None:
             self.neighbour_down(device, now)
-        # The bit may be reused.
-        self._history.forget_neighbour(self._neighbours.add(device, speaks=speaks).bit)
+        neighbour = self._neighbours.add(device, speaks=speaks)
+        # Its bit may have belonged to an earlier neighbour.
+        self._history.forget_neighbour(neighbour.bit)
         return ()
 
     def neighbour_down(self, device: DeviceId, now: int) -> Effects:
+        """Remove a neighbour, and turn to other announcers for the records expected from it."""
         neighbour = self._neighbours.remove(device)
         if neighbour is None:
             return ()
@@ -132,25 +150,16 @@ class Broadcast:
             name = Name(fresh.author, short_id(fresh.id))
             entry = self._history.get(name, now)
             if entry is None:
-                entry = Entry(fresh.id, State.ARRIVING, now, hops=0 if how is ArrivalMode.PUBLISHED else None)
+                hops = 0 if how is ArrivalMode.PUBLISHED else None
+                entry = Entry(fresh.id, State.ARRIVING, now, hops=hops)
                 self._history.add(name, entry)
             elif entry.fresh is not None or entry.id != fresh.id:
+                # It was relayed before, or another record has the same short id.
                 continue
-            if entry.state is State.ASKED and sender is not None and not sender.is_eager(fresh.author):
-                self._trees.health.doubt(name, sender.device, now)
-            is_outside_tree = how is ArrivalMode.FETCHED or entry.state is State.ASKED
-            entry.state = State.FETCHED if is_outside_tree else State.PASSED_ON
             entry.fresh = fresh
-            if (missing := self._missing.came(name)) is not None:
-                entry.known_by |= missing.tellers
-            if sender is not None:
-                entry.known_by |= sender.bit
+            self._mark_stored(name, entry, sender, how, now)
             to_relay.append((name, entry, fresh))
-        effects: list[Effect] = []
-        parcels = Parcels()
-        for name, entry, fresh in to_relay:
-            self._relay_record(name, entry, fresh, how, parcels, now, effects)
-        return self._finish_effects([*parcels.pushes(), *effects])
+        return self._finish_effects(self._relay_records(to_relay, how, now))
 
     def settled(self, author: AuthorId, ids: Iterable[Cid], source: DeviceId | None, now: int) -> Effects:
         """Note records that were refused, or that are stored but not relayed."""
@@ -175,46 +184,8 @@ class Broadcast:
         neighbour = self._neighbours.get(device)
         if neighbour is None:
             return ()
-        by_tree = requested = late = duplicates = 0
-        nearest: tuple[int, DeviceId] | None = None
-        for cid in ids:
-            name = Name(author, short_id(cid))
-            missing = self._missing.came(name)
-            entry = self._history.get(name, now)
-            if entry is not None:
-                if entry.state in (State.ASKED, State.FETCHED) or entry.answering & neighbour.bit:
-                    late += 1
-                    entry.is_late |= hops > 0 and neighbour.is_eager(author)
-                else:
-                    duplicates += 1
-                entry.known_by |= neighbour.bit
-                continue
-            state = State.ARRIVING
-            if missing is not None and device in missing.beside:
-                state = State.ASKED
-                requested += 1
-            else:
-                by_tree += 1
-            entry = Entry(cid, state, now, hops=hops or None, known_by=neighbour.bit)
-            if state is State.ARRIVING:
-                entry.by = device
-            if missing is not None:
-                entry.known_by |= missing.tellers
-                entry.answering = self._neighbours.bits(missing.beside)
-                nearest = missing.nearest if entry.by is not None else nearest
-            self._history.add(name, entry)
-        effects: list[Effect] = []
-        if by_tree:
-            self._trees.brought(neighbour, author)
-        if by_tree or requested or late:
-            self._grafts.learn_patience(in_vain=late > by_tree + requested)
-        if duplicates > by_tree and neighbour.speaks:
-            effects += self._trees.prune(neighbour, author, now)
-        elif nearest is not None:
-            effects += self._trees.shorten(neighbour, author, hops, nearest)
-        # A late record without hops reached the sender outside the tree too.
-        if (by_tree or (late and hops)) and neighbour.is_eager(author):
-            self._trees.health.brought(author, device)
+        tally = self._note_pushed_records(neighbour, author, ids, hops, now)
+        effects = self._adjust_tree(neighbour, author, tally, hops, now)
         return self._finish_effects(effects)
 
     def heeds(self, device: DeviceId, author: AuthorId, now: int) -> bool:
@@ -244,31 +215,26 @@ class Broadcast:
         # An eager neighbour announces only records that it had to request, so the tree is late.
         has_tree_path = self._neighbours.has_way(author) and not neighbour.is_eager(author)
         is_heeded = self.heeds(device, author, now)
-        effects: list[Effect] = []
-        excess = ignored = 0
+        excess = 0
+        ignored = 0
         tree_entry: Entry | None = None
         for short in shorts:
             name = Name(author, short)
             entry = self._history.get(name, now)
             if entry is not None:
                 entry.known_by |= neighbour.bit
-                tree_entry = entry if entry.by is not None else tree_entry
+                if entry.by is not None:
+                    tree_entry = entry
             elif not is_heeded:
                 ignored += 1
             elif short not in held:
                 wait = self._grafts.wait() if has_tree_path else 0
-                due = now + wait
-                excess += not self._missing.announce(name, neighbour, hops, now, due)
-        if (
-            tree_entry is not None
-            and is_heeded
-            and (parent := self._neighbours.get(tree_entry.by)) is not None
-        ):
-            effects += self._trees.shorten(parent, author, tree_entry.hops or 0, (hops, device))
-        if ignored:
-            effects.append(Charge(device, "announced what nobody asks it for", ignored))
-        if excess:
-            effects += [Charge(device, "announced more than it gave", excess), CompareDue(device)]
+                if not self._missing.announce(name, neighbour, hops, now, due=now + wait):
+                    excess += 1
+        effects: list[Effect] = []
+        if tree_entry is not None and is_heeded:
+            effects += self._shorten_path(tree_entry, author, device, hops)
+        effects += _charge_announcer(device, ignored=ignored, excess=excess)
         self._grafts.ask(now, effects)
         return self._finish_effects(effects)
 
@@ -285,13 +251,7 @@ class Broadcast:
         refused = 0
         for short in shorts:
             entry = self._history.get(Name(author, short), now)
-            if (
-                entry is None
-                or entry.fresh is None
-                or not entry.told & neighbour.bit
-                or entry.asked_again & neighbour.bit
-                or not self._interests.takes(device, entry.fresh)
-            ):
+            if entry is None or entry.fresh is None or not self._may_request(neighbour, entry, entry.fresh):
                 refused += 1
                 continue
             if entry.asked & neighbour.bit:
@@ -322,59 +282,192 @@ class Broadcast:
         self._scheduled_wake = None
         return self._finish_effects(effects)
 
-    def _relay_record(
-        self,
-        name: Name,
-        entry: Entry,
-        fresh: Fresh,
-        how: ArrivalMode,
-        parcels: Parcels,
-        now: int,
-        effects: list[Effect],
+    def _mark_stored(
+        self, name: Name, entry: Entry, sender: Neighbour | None, how: ArrivalMode, now: int
     ) -> None:
-        recipients = self._neighbours.takers(fresh, entry.known_by)
-        eager: list[Neighbour] = []
-        if entry.state is State.FETCHED:
-            # Its hop count in the tree is unknown.
-            entry.hops = None
-            if not recipients:
-                return
-            parent = None if how is ArrivalMode.FETCHED else self._trees.health.parent(fresh.author)
-            # Others probably have the record or will get it from the tree, so announce it. Push it only to
-            # children in the tree, which missed it as long as this node.
-            eager = [
-                n
-                for n in recipients
-                if not n.speaks or (parent not in (None, n.device) and n.is_eager(fresh.author))
-            ]
+        """Note in a stored record's entry how it arrived, and which neighbours have it."""
+        was_requested = entry.state is State.ASKED
+        if was_requested and sender is not None and not sender.is_eager(name.author):
+            self._trees.health.doubt(name, sender.device, now)
+        if was_requested or how is ArrivalMode.FETCHED:
+            entry.state = State.FETCHED
         else:
-            eager = [n for n in recipients if n.is_eager(fresh.author)]
-            if how is ArrivalMode.PUBLISHED and not any(n.speaks for n in eager):
-                eager += self._begin_tree(fresh.author, [n for n in recipients if n.speaks])
-        for neighbour in eager:
+            entry.state = State.PASSED_ON
+        missing = self._missing.came(name)
+        if missing is not None:
+            entry.known_by |= missing.tellers
+        if sender is not None:
+            entry.known_by |= sender.bit
+
+    def _relay_records(
+        self, records: Sequence[tuple[Name, Entry, Fresh]], how: ArrivalMode, now: int
+    ) -> list[Effect]:
+        """Push each record along its tree, and announce it to some of the other neighbours."""
+        effects: list[Effect] = []
+        parcels = Parcels()
+        for name, entry, fresh in records:
+            recipients = self._neighbours.takers(fresh, entry.known_by)
+            if entry.state is State.FETCHED:
+                # Its hop count in the tree is unknown.
+                entry.hops = None
+                if not recipients:
+                    continue
+            self._push_record(entry, fresh, recipients, how, parcels)
+            uninformed = [neighbour for neighbour in recipients if not entry.known_by & neighbour.bit]
+            for neighbour in self._announcements.chosen(uninformed, fresh.author, parcels, now):
+                is_awaited = self._is_awaited(neighbour, fresh.author, how)
+                self._announcements.put(neighbour, name, is_awaited, now, effects)
+        return [*parcels.pushes(), *effects]
+
+    def _push_record(
+        self, entry: Entry, fresh: Fresh, recipients: list[Neighbour], how: ArrivalMode, parcels: Parcels
+    ) -> None:
+        """Add a record to the parcels of those recipients that get it whole."""
+        if entry.state is State.FETCHED:
+            targets = self._choose_targets_outside_tree(fresh.author, recipients, how)
+        else:
+            targets = self._choose_targets_in_tree(fresh.author, recipients, how)
+        for neighbour in targets:
             neighbour.branch.used(fresh.author)
             entry.known_by |= neighbour.bit
             parcels.add(neighbour.device, fresh, entry.hops)
-        rest = [n for n in recipients if not entry.known_by & n.bit]
-        for neighbour in self._announcements.chosen(rest, fresh.author, parcels, now):
-            is_awaited = how is not ArrivalMode.FETCHED and (
-                neighbour.is_eager(fresh.author) or not self._trees.health.is_known(fresh.author)
-            )
-            self._announcements.put(neighbour, name, is_awaited, now, effects)
+
+    def _choose_targets_in_tree(
+        self, author: AuthorId, recipients: list[Neighbour], how: ArrivalMode
+    ) -> list[Neighbour]:
+        """Choose the eager recipients. A publisher that has no tree begins one."""
+        eager = [neighbour for neighbour in recipients if neighbour.is_eager(author)]
+        if how is ArrivalMode.PUBLISHED and not any(neighbour.speaks for neighbour in eager):
+            candidates = [neighbour for neighbour in recipients if neighbour.speaks]
+            eager += self._begin_tree(author, candidates)
+        return eager
+
+    def _choose_targets_outside_tree(
+        self, author: AuthorId, recipients: list[Neighbour], how: ArrivalMode
+    ) -> list[Neighbour]:
+        """Choose the recipients that get a push of a record that the tree did not deliver.
+
+        Most probably have the record or will get it from the tree, so an announcement is enough. Children in
+        the tree missed it as long as this node, and neighbours without gossip get only pushes.
+        """
+        parent = None if how is ArrivalMode.FETCHED else self._trees.health.parent(author)
+
+        def is_child(neighbour: Neighbour) -> bool:
+            return parent is not None and parent != neighbour.device and neighbour.is_eager(author)
+
+        return [neighbour for neighbour in recipients if not neighbour.speaks or is_child(neighbour)]
 
     def _begin_tree(self, author: AuthorId, recipients: list[Neighbour]) -> list[Neighbour]:
         """Start a tree with a few random neighbours."""
         chosen: list[Neighbour] = []
         rest = list(recipients)
         while rest and len(chosen) < self._limits.eager_at_first:
-            chosen.append(rest.pop(int(self._random() * len(rest))))
+            index = int(self._random() * len(rest))
+            chosen.append(rest.pop(index))
         self._trees.begin(author, chosen)
         return chosen
 
+    def _is_awaited(self, neighbour: Neighbour, author: AuthorId, how: ArrivalMode) -> bool:
+        """Tell whether a neighbour may be waiting for a record, so that it is announced at once."""
+        if how is ArrivalMode.FETCHED:
+            return False
+        return neighbour.is_eager(author) or not self._trees.health.is_known(author)
+
+    def _note_pushed_records(
+        self, sender: Neighbour, author: AuthorId, ids: Sequence[Cid], hops: int, now: int
+    ) -> _PushTally:
+        """Enter the records of a push in the history, and count them."""
+        tally = _PushTally()
+        for cid in ids:
+            name = Name(author, short_id(cid))
+            missing = self._missing.came(name)
+            entry = self._history.get(name, now)
+            if entry is None:
+                entry = Entry(cid, State.ARRIVING, now, hops=hops or None, known_by=sender.bit)
+                self._note_first_arrival(entry, sender, missing, tally)
+                self._history.add(name, entry)
+                continue
+            if entry.state in (State.ASKED, State.FETCHED) or entry.answering & sender.bit:
+                tally.late += 1
+                if hops > 0 and sender.is_eager(author):
+                    entry.is_late = True
+            else:
+                tally.duplicates += 1
+            entry.known_by |= sender.bit
+        return tally
+
+    def _note_first_arrival(
+        self, entry: Entry, sender: Neighbour, missing: Missing | None, tally: _PushTally
+    ) -> None:
+        """Complete the entry of a new record. `missing` has its announcements, if there were any."""
+        was_requested = missing is not None and sender.device in missing.beside
+        if was_requested:
+            entry.state = State.ASKED
+            tally.requested += 1
+        else:
+            entry.by = sender.device
+            tally.by_tree += 1
+        if missing is not None:
+            entry.known_by |= missing.tellers
+            entry.answering = self._neighbours.bits(missing.beside)
+            if not was_requested:
+                tally.nearest = missing.nearest
+
+    def _adjust_tree(
+        self, sender: Neighbour, author: AuthorId, tally: _PushTally, hops: int, now: int
+    ) -> list[Effect]:
+        """Keep, prune or replace the link on which a push arrived."""
+        effects: list[Effect] = []
+        new_records = tally.by_tree + tally.requested
+        if tally.by_tree:
+            self._trees.brought(sender, author)
+        if new_records or tally.late:
+            self._grafts.learn_patience(in_vain=tally.late > new_records)
+        if tally.duplicates > tally.by_tree and sender.speaks:
+            effects += self._trees.prune(sender, author, now)
+        elif tally.nearest is not None:
+            effects += self._trees.shorten(sender, author, hops, tally.nearest)
+        # A late record without hops reached the sender outside the tree too.
+        has_tree_delivered = tally.by_tree > 0 or (tally.late > 0 and hops != 0)
+        if has_tree_delivered and sender.is_eager(author):
+            self._trees.health.brought(author, sender.device)
+        return effects
+
+    def _shorten_path(self, entry: Entry, author: AuthorId, announcer: DeviceId, hops: int) -> list[Effect]:
+        """Replace the link that delivered a record, if the announcer's path is short enough."""
+        parent = self._neighbours.get(entry.by)
+        if parent is None:
+            return []
+        return self._trees.shorten(parent, author, entry.hops or 0, (hops, announcer))
+
+    def _may_request(self, neighbour: Neighbour, entry: Entry, fresh: Fresh) -> bool:
+        """Tell whether a neighbour may request a record: one announced to it, and at most twice."""
+        if not entry.told & neighbour.bit:
+            return False
+        if entry.asked_again & neighbour.bit:
+            return False
+        return self._interests.takes(neighbour.device, fresh)
+
     def _finish_effects(self, effects: list[Effect]) -> Effects:
         """Add a `WakeAt` if the next deadline has changed, and return the effects."""
-        wake = self.next_wake = self._next_due()
+        wake = self._next_due()
+        self.next_wake = wake
         if wake is not None and wake != self._scheduled_wake:
             self._scheduled_wake = wake
             effects.append(WakeAt(wake))
         return tuple(effects)
+
+    def _next_due(self) -> int | None:
+        times = (self._announcements.next_due(), self._missing.next_due(), self._trees.health.next_due())
+        return min((time for time in times if time is not None), default=None)
+
+
+def _charge_announcer(device: DeviceId, *, ignored: int, excess: int) -> list[Effect]:
+    """Charge a neighbour for ids that were ignored, or were over its limit of missing records."""
+    effects: list[Effect] = []
+    if ignored:
+        effects.append(Charge(device, "announced what nobody asks it for", ignored))
+    if excess:
+        effects.append(Charge(device, "announced more than it gave", excess))
+        effects.append(CompareDue(device))
+    return effects

@@ -1,4 +1,7 @@
-"""A snapshot of one circle's mailbox files and of the local state. The rules of a round read nothing else."""
+"""A snapshot of one circle's mailbox files and of the local state. The rules of a round read nothing else.
+
+`MailboxLocalState` is the machine's own knowledge. `MailboxSnapshot` judges the listed files by it.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +59,7 @@ class MailboxLocalState:
     """The members who get no key during the pause."""
 
     def is_removed(self, author: AuthorId, device: DeviceId) -> bool:
+        """Tell whether a device was removed, by the team's log or by its owner."""
         return (author, device) in self.team.log.lost or (author, device) in self.removed_devices
 
     def is_member_device(self, author: AuthorId, device: DeviceId) -> bool:
@@ -68,6 +72,7 @@ class MailboxLocalState:
 
     @property
     def is_member(self) -> bool:
+        """Whether this machine is a member's device."""
         return self.is_member_device(self.me, self.device)
 
     def make_cover(
@@ -76,8 +81,8 @@ class MailboxLocalState:
         """Return the cover for a new file of this device. `heads` defaults to the log's heads."""
         log = self.team.log
         cover_heads = tuple(sorted(heads or log.heads))
-        first_change = log.between((), cover_heads)[0] if heads else log.changes[0]
-        return Cover(first_change.id, self.me, self.device, self.now, cover_heads, replaces, digest)
+        changes = log.between((), cover_heads) if heads else log.changes
+        return Cover(changes[0].id, self.me, self.device, self.now, cover_heads, replaces, digest)
 
 
 class SignedFile(NamedTuple):
@@ -103,16 +108,20 @@ class MailboxSnapshot:
         self.local_state = local_state
         self.entries = dict(entries)
         self.log = local_state.team.log
-        self.files = {
-            name: SignedFile(name, entry, cover, local_state.is_member_device(cover.author, cover.device))
-            for name, entry in entries.items()
-            if (cover := entry.cover) and cover.secret in self.log
-        }
+        self.files: dict[str, SignedFile] = {}
+        """The files with a verified cover that belongs to this circle's log, by name."""
+        for name, entry in entries.items():
+            cover = entry.cover
+            if cover and cover.secret in self.log:
+                is_sound = local_state.is_member_device(cover.author, cover.device)
+                self.files[name] = SignedFile(name, entry, cover, is_sound)
 
     def files_of_kind(self, kind: FileKind) -> list[SignedFile]:
+        """List the files of a kind, including replaced and void ones."""
         return [file for file in self.files.values() if file.entry.kind is kind]
 
     def own_files(self, kind: FileKind) -> list[SignedFile]:
+        """List the files of a kind that this device signed."""
         return [file for file in self.files_of_kind(kind) if file.cover.device == self.local_state.device]
 
     def knows_heads(self, file: SignedFile) -> bool:
@@ -124,26 +133,20 @@ class MailboxSnapshot:
 
         Only packs can replace the files of other devices.
         """
-        kind = file.entry.kind
-        return [
-            name
-            for name in (() if file.entry.missing_since else file.cover.replaces)
-            if (old := self.files.get(name))
-            and old.entry.kind is kind
-            and (file.is_sound if kind is FileKind.PACK else old.cover.device == file.cover.device)
-        ]
+        if file.entry.missing_since:
+            return []
+        return [name for name in file.cover.replaces if self._may_replace(file, name)]
 
     def current_files(self, kind: FileKind) -> list[SignedFile]:
         """List the unreplaced files of a kind. Packs count only if they are open."""
-        files = [
-            file
-            for file in self.files_of_kind(kind)
-            if kind is not FileKind.PACK or file.entry.status is FileStatus.OPEN
-        ]
+        files = self.files_of_kind(kind)
+        if kind is FileKind.PACK:
+            files = [file for file in files if file.entry.status is FileStatus.OPEN]
         replaced = {name for file in files for name in self.replaced_by(file)}
         return [file for file in files if file.name not in replaced]
 
     def is_listed(self, name: str) -> bool:
+        """Tell whether the storage listed a file when it was last read."""
         return name in self.entries and not self.entries[name].missing_since
 
     def missing_records(self, entry: CatalogueEntry) -> frozenset[Cid]:
@@ -157,25 +160,21 @@ class MailboxSnapshot:
 
     def is_fully_stored(self, pack: SignedFile) -> bool:
         """Tell whether a pack is open, and all its records are stored or erased."""
-        return (
-            pack.entry.status is FileStatus.OPEN
-            and self.missing_records(pack.entry) <= pack.entry.contents.erased.keys()
-        )
+        if pack.entry.status is not FileStatus.OPEN:
+            return False
+        return self.missing_records(pack.entry) <= pack.entry.contents.erased.keys()
 
     def is_unread_pack(self, file: SignedFile) -> bool:
         """Tell whether a file is a former member's pack that may have the only copy of a record."""
-        author = file.cover.author
-        device = file.cover.device
-        if (
-            file.is_sound
-            or file.entry.kind is not FileKind.PACK
-            or self.local_state.is_removed(author, device)
-        ):
+        if file.is_sound or file.entry.kind is not FileKind.PACK:
+            return False
+        if self.local_state.is_removed(file.cover.author, file.cover.device):
             return False
         return not self.is_fully_stored(file)
 
     @cached_property
     def packs(self) -> list[SignedFile]:
+        """The open, unreplaced packs."""
         return self.current_files(FileKind.PACK)
 
     @cached_property
@@ -190,12 +189,14 @@ class MailboxSnapshot:
     @cached_property
     def reported_damaged(self) -> dict[str, int]:
         """The files that other devices report as damaged, each with the time of finding the latest report."""
-        return {
-            name: file.entry.found
-            for file, receipt in sorted(self.receipts, key=lambda pair: pair[0].entry.found)
-            if file.cover.device != self.local_state.device
-            for name in receipt.damaged_files
-        }
+        report_times: dict[str, int] = {}
+        oldest_first = sorted(self.receipts, key=lambda pair: pair[0].entry.found)
+        for file, receipt in oldest_first:
+            if file.cover.device == self.local_state.device:
+                continue
+            for name in receipt.damaged_files:
+                report_times[name] = file.entry.found
+        return report_times
 
     def needs_part(self, name: str) -> bool:
         """Tell whether a device that has the payload should write the part `name`.
@@ -205,7 +206,8 @@ class MailboxSnapshot:
         entry = self.entries.get(name)
         if entry is None or entry.status not in (FileStatus.UNREAD, FileStatus.OPEN):
             return True
-        return entry.checked < self.reported_damaged.get(name, 0) <= self.local_state.now
+        reported_at = self.reported_damaged.get(name, 0)
+        return entry.checked < reported_at <= self.local_state.now
 
     @cached_property
     def halted_by(self) -> frozenset[AuthorId]:
@@ -218,4 +220,13 @@ class MailboxSnapshot:
 
     @property
     def may_write(self) -> bool:
+        """Whether this is a member's device, no removal is due, and no member's letter halts it."""
         return self.local_state.is_member and not self.local_state.due_for_removal and not self.halted_by
+
+    def _may_replace(self, file: SignedFile, old_name: str) -> bool:
+        old_file = self.files.get(old_name)
+        if old_file is None or old_file.entry.kind is not file.entry.kind:
+            return False
+        if file.entry.kind is FileKind.PACK:
+            return file.is_sound
+        return old_file.cover.device == file.cover.device

@@ -2,6 +2,8 @@
 
 Each input takes the time (ms since 1970) and returns effects for the owner to carry out in order. Inputs for
 closed connections are ignored.
+
+`SyncNode` lists its inputs first, then its queries, then the steps that they share.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from collections.abc import Callable, Collection, Sequence
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
-from pkn_protocol.records.ids import AuthorId, ShortId
+from pkn_protocol.records.ids import AuthorId, Cid, ShortId
 from pkn_protocol.sync.deadlines import Deadlines
 from pkn_protocol.sync.download import PASSED_OVER_MS
 from pkn_protocol.sync.effects import Answer, Effect, LookedUp, LookUpShorts, Send, WakeAt
@@ -57,16 +59,18 @@ class SyncNode:
         return self._run_on_connection(conn, now, lambda session: session.start(now))
 
     def disconnected(self, conn: ConnectionId, now: int) -> list[Effect]:
+        """Remove a connection. If it was delivering records, compare on all others."""
         session = self._sessions.pop(conn, None)
         self._deadlines.set(conn, None)
-        if session is not None:
-            was_downloading = session.is_bringing
-            session.end()
-            if session.has_joined:
-                self._apply_spreads(self._spreading.left(conn, now), now)
-            if was_downloading:
-                # Other connections left these records to this one, or wait for their announcement.
-                return self._run_on_all_sessions(now, lambda other: other.compare(now))
+        if session is None:
+            return self._collect_effects(now)
+        was_downloading = session.is_bringing
+        session.end()
+        if session.has_joined:
+            self._apply_spreads(self._spreading.left(conn, now), now)
+        if was_downloading:
+            # Other connections left these records to this one, or wait for their announcement.
+            return self._run_on_all_sessions(now, lambda other: other.compare(now))
         return self._collect_effects(now)
 
     def received(self, conn: ConnectionId, message: m.Message, now: int) -> list[Effect]:
@@ -77,7 +81,8 @@ class SyncNode:
                 self._apply_spreads(self._spreading.received(conn, message, now), now)
             else:
                 session.receive(message, now)
-                self._after_message(session, now)
+                self._join_broadcast_if_ready(session, now)
+                self._report_pushes(session, now)
 
         return self._run_on_connection(conn, now, act)
 
@@ -93,9 +98,8 @@ class SyncNode:
                 self._spread_stored(conn, number, answer, now)
             case LookedUp(author, requested_ids, stored_ids):
                 if self._mark_for_polling(conn) is not None:
-                    self._apply_spreads(
-                        self._spreading.looked_up(conn, author, requested_ids, stored_ids, now), now
-                    )
+                    spreads = self._spreading.looked_up(conn, author, requested_ids, stored_ids, now)
+                    self._apply_spreads(spreads, now)
                 return self._collect_effects(now)
         return self._run_on_connection(conn, now, lambda session: session.answered(number, answer, now))
 
@@ -146,7 +150,8 @@ class SyncNode:
         """Handle the deadlines that are due. Call it at the time of the last `WakeAt`."""
         self._wake_at = None
         for conn in self._deadlines.take_due(now):
-            if (session := self._mark_for_polling(conn)) is not None:
+            session = self._mark_for_polling(conn)
+            if session is not None:
                 session.timer(now)
         broadcast_deadline = self._spreading.deadline()
         if broadcast_deadline is not None and broadcast_deadline <= now:
@@ -195,6 +200,7 @@ class SyncNode:
     def _run_on_connection(
         self, conn: ConnectionId, now: int, act: Callable[[Session], None]
     ) -> list[Effect]:
+        """Act on a connection's session if it is open, and return the effects."""
         session = self._mark_for_polling(conn)
         if session is not None:
             self._run_guarded(session, act)
@@ -209,15 +215,20 @@ class SyncNode:
             session.fail(error)
 
     def _run_on_all_sessions(self, now: int, act: Callable[[Session], None]) -> list[Effect]:
+        """Act on each open session, and return the effects."""
         for session in self._sessions.values():
             if not session.closed:
                 self._run_guarded(session, act)
         return self._collect_effects(now)
 
-    def _after_message(self, session: Session, now: int) -> None:
+    def _join_broadcast_if_ready(self, session: Session, now: int) -> None:
+        """Add a connection to the broadcast, once both sides have sent their wants."""
         if session.ready and not session.has_joined and not session.closed:
             session.has_joined = True
             self._apply_spreads(self._spreading.joined(session.conn, session.meeting, now), now)
+
+    def _report_pushes(self, session: Session, now: int) -> None:
+        """Tell the broadcast of the pushes that a session has received."""
         pushes = session.new_pushes
         session.new_pushes = []
         for author, push in pushes:
@@ -225,31 +236,32 @@ class SyncNode:
             self._apply_spreads(spreads, now)
 
     def _spread_stored(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
-        """Report a stored batch to all sessions and the broadcast."""
+        """Report a stored batch to the broadcast and to all sessions."""
         session = self._sessions.get(conn)
         arrival_mode = ArrivalMode.FETCHED if session is None else session.how(number)
-        distances = self._shared.horizon.distances
-        circles = self._shared.circles
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
-        # Records of strangers are not relayed. A lead's go to the other partners who named that lead.
-        relayed = [
-            record
-            for record in outcome.added
-            if record.author in distances
-            or (record.scope in circles and circles[record.scope].open)
-            or self._shared.horizon.is_lead_record(record)
-        ]
+        relayed = [record for record in outcome.added if self._is_relayed(record)]
         if relayed:
             self._apply_spreads(self._spreading.fresh(relayed, conn, arrival_mode, now), now)
         if arrival_mode is ArrivalMode.PUSHED:
-            relayed_ids = {record.id for record in relayed}
-            settled = [record.id for record in outcome.added if record.id not in relayed_ids]
-            settled += [*outcome.known, *(cid for ids in outcome.refused.values() for cid in ids)]
+            settled = _list_unrelayed_ids(outcome, relayed)
             self._apply_spreads(self._spreading.settled(settled, conn, now), now)
         for other_session in self._sessions.values():
             self._run_guarded(other_session, lambda session: session.now_held(outcome.added))
 
+    def _is_relayed(self, record: RecordFacts) -> bool:
+        """Tell whether a received record is passed on. Those of strangers are not."""
+        horizon = self._shared.horizon
+        if record.author in horizon.distances:
+            return True
+        circle = self._shared.circles.get(record.scope)
+        if circle is not None and circle.open:
+            return True
+        # A lead's records go to the other partners who named that lead.
+        return horizon.is_lead_record(record)
+
     def _apply_spreads(self, spreads: Sequence[Spread], now: int) -> None:
+        """Pass the broadcast's decisions to the sessions that carry them out."""
         for spread in spreads:
             session = self._mark_for_polling(spread.conn)
             if session is None:
@@ -267,19 +279,28 @@ class SyncNode:
                     session.compare(now)
 
     def _collect_effects(self, now: int) -> list[Effect]:
+        """Take the effects of the marked sessions, and add a `WakeAt` if the timer must fire earlier."""
         effects: list[Effect] = []
         for conn in self._connections_to_poll:
             session = self._sessions.get(conn)
-            if session is not None:
-                effects += session.outbox.take()
-                self._deadlines.set(conn, None if session.closed else session.deadline())
+            if session is None:
+                continue
+            effects += session.outbox.take()
+            deadline = None if session.closed else session.deadline()
+            self._deadlines.set(conn, deadline)
         self._connections_to_poll.clear()
-        times = (self._deadlines.soonest(), self._spreading.deadline())
-        wake_at = min((max(time, now) for time in times if time is not None), default=None)
-        if wake_at is not None and (self._wake_at is None or wake_at < self._wake_at):
+        wake_at = self._next_deadline(now)
+        if wake_at is None:
+            return effects
+        if self._wake_at is None or wake_at < self._wake_at:
             self._wake_at = wake_at
             effects.append(WakeAt(wake_at))
         return effects
+
+    def _next_deadline(self, now: int) -> int | None:
+        """Return the earliest deadline of the sessions and the broadcast, or `now` if it has passed."""
+        deadlines = (self._deadlines.soonest(), self._spreading.deadline())
+        return min((max(deadline, now) for deadline in deadlines if deadline is not None), default=None)
 
 
 class _Neighbours:
@@ -290,6 +311,7 @@ class _Neighbours:
         self._shared = shared
 
     def may_have(self, conn: ConnectionId, record: RecordFacts) -> bool:
+        """Tell whether a record may be sent or announced to the peer."""
         session = _get_open_session(self._sessions, conn)
         if session is None or not session.may_have(record):
             return False
@@ -297,23 +319,42 @@ class _Neighbours:
         return session.brings(record.author) or not self._shared.horizon.is_lead_record(record)
 
     def brings(self, conn: ConnectionId, author: AuthorId) -> bool:
+        """Tell whether an author's records are exchanged with the peer."""
         session = _get_open_session(self._sessions, conn)
         return session is not None and session.brings(author)
 
     def is_coming(self, author: AuthorId, short: ShortId, now: int) -> bool:
+        """Tell whether a record is already expected from some connection."""
         return self._shared.claims.is_claimed((author, short), now)
 
     def asked(self, author: AuthorId, shorts: Sequence[ShortId], now: int) -> None:
+        """Note that the broadcast has requested these records."""
         self._shared.claims.asked(author, shorts, now)
 
     def hash_of(self, conn: ConnectionId, author: AuthorId) -> bytes:
+        """Return the hash that stands for an author on a connection."""
         return self._sessions[conn].meeting.pair.hash(author)
 
     def author_of(self, conn: ConnectionId, hashed: bytes) -> AuthorId | None:
+        """Return the author for whom a hash stands on a connection, if known."""
         session = _get_open_session(self._sessions, conn)
-        return None if session is None else session.author_of(hashed)
+        if session is None:
+            return None
+        return session.author_of(hashed)
 
 
 def _get_open_session(sessions: dict[ConnectionId, Session], conn: ConnectionId) -> Session | None:
     session = sessions.get(conn)
-    return None if session is None or session.closed else session
+    if session is None or session.closed:
+        return None
+    return session
+
+
+def _list_unrelayed_ids(outcome: Stored, relayed: Sequence[RecordFacts]) -> list[Cid]:
+    """List the records of a batch that go no further: new but not relayed, already known, or refused."""
+    relayed_ids = {record.id for record in relayed}
+    ids = [record.id for record in outcome.added if record.id not in relayed_ids]
+    ids.extend(outcome.known)
+    for refused_ids in outcome.refused.values():
+        ids.extend(refused_ids)
+    return ids

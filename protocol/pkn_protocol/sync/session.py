@@ -70,14 +70,14 @@ class Session:
         self._shared = shared
         self._agreement = Agreement(meeting)
         self._comparisons = Comparisons(meeting, self._agreement, self.outbox)
-        dependencies = meeting, shared, self._agreement, self._comparisons, self.outbox
-        self._negotiation = Negotiation(*dependencies)
-        self._download = Download(*dependencies)
+        self._negotiation = Negotiation(meeting, shared, self._agreement, self._comparisons, self.outbox)
+        self._download = Download(meeting, shared, self._agreement, self._comparisons, self.outbox)
         self._upload = Upload(meeting, self._agreement, self.outbox)
         self._pending_jobs = 0
 
     @property
     def closed(self) -> bool:
+        """Whether the connection has ended, or has been told to close."""
         return self.outbox.closed
 
     @property
@@ -102,6 +102,7 @@ class Session:
 
     @property
     def progress(self) -> Progress:
+        """The progress of fetching the peer's records."""
         return self._download.progress
 
     @property
@@ -138,7 +139,8 @@ class Session:
                 if is_new and self._agreement.lacks_key(self._shared.circles):
                     self.grants_due()
             case m.Push():
-                if (author := self._download.pushed(message)) is not None:
+                author = self._download.pushed(message)
+                if author is not None:
                     self.new_pushes.append((author, message))
             case m.Grants(blocks):
                 self._pending_jobs += 1
@@ -156,6 +158,7 @@ class Session:
         self._advance(now)
 
     def requested(self, number: int, fetch: m.Fetch) -> None:
+        """Start answering the peer's request for records. The replies carry `number`."""
         self._upload.requested(number, fetch)
 
     def answered(self, number: int, answer: e.Answer, now: int) -> None:
@@ -173,7 +176,8 @@ class Session:
             case e.RequestFailed():
                 self._download.request_failed(number)
             case Stored():
-                if self._download.stored(number, answer):
+                made_device_known = self._download.stored(number, answer)
+                if made_device_known:
                     # Grants need the peer's device to be known.
                     self.grants_due()
             case e.NotStored():
@@ -196,15 +200,19 @@ class Session:
         self._download.now_held(records)
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
+        """Note a commit that changed rows. `version` counts these commits."""
         self._comparisons.rows_changed(changes, version)
 
     def horizon_changed(self, now: int) -> None:
-        if not self._close_if_blocked():
-            self._negotiation.horizon_changed()
-            self._download.horizon_changed()
-            self._advance(now)
+        """Follow a change of the wanted authors, or close the connection if the peer is now blocked."""
+        if self._close_if_blocked():
+            return
+        self._negotiation.horizon_changed()
+        self._download.horizon_changed()
+        self._advance(now)
 
     def circles_changed(self, now: int) -> None:
+        """Follow a change of the circles whose keys are known."""
         self._negotiation.circles_changed(now)
         self._advance(now)
 
@@ -218,13 +226,15 @@ class Session:
         self._advance(now)
 
     def timer(self, now: int) -> None:
+        """Handle the deadlines that are due."""
         self._download.timer(now)
         self._negotiation.timer(now)
         self._advance(now)
 
     def deadline(self) -> int | None:
-        parts = (self._comparisons, self._download, self._negotiation)
-        return min((time for part in parts if (time := part.deadline()) is not None), default=None)
+        """Return the time of the next `timer` call, or None if none is needed."""
+        deadlines = (self._comparisons.deadline(), self._download.deadline(), self._negotiation.deadline())
+        return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
     def push(self, records: Iterable[RecordFacts], hops: int) -> None:
         """Push the new records that the peer wants and may read."""
@@ -239,6 +249,7 @@ class Session:
         return self._download.how(number)
 
     def author_of(self, hashed: bytes) -> AuthorId | None:
+        """Return the author for whom a hash stands on this connection, if known."""
         return self._agreement.author_of(hashed)
 
     def brings(self, author: AuthorId) -> bool:
@@ -247,12 +258,15 @@ class Session:
 
     @property
     def peer_may_want_others(self) -> bool:
+        """Whether the peer may want authors whom this side does not."""
         return self._agreement.peer_may_want_others
 
     def may_have(self, record: RecordFacts) -> bool:
+        """Tell whether the peer wants a record and may read it."""
         return self._agreement.may_have(record)
 
     def may_see(self, scope: bytes) -> bool:
+        """Tell whether the peer may have records and blocks of a scope."""
         return self._agreement.may_see(scope)
 
     def _close_if_blocked(self) -> bool:
