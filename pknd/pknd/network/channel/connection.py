@@ -1,4 +1,8 @@
-"""One authenticated connection: messages both ways, requests with their replies, blocks over HTTP."""
+"""One authenticated connection: messages both ways, requests with their replies, blocks over HTTP.
+
+`Connection` lists the methods for its users first, then those for its owner, which end with `run`. The tasks
+that `run` starts follow: writing, delivering, reading and pinging. The first task to fail ends them all.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +63,7 @@ class ConnectionEnd:
 
     @property
     def is_violation(self) -> bool:
+        """Whether this side ended the connection for a fault of the peer."""
         return not self.by_peer and self.code in VIOLATION_CODES
 
 
@@ -113,18 +118,22 @@ class Connection:
         self.ended: ConnectionEnd | None = None
         self.active_uploads = 0
         self.blocks_refused = 0
+
         self._socket = socket
         self._fetch_block = fetch
         self._receive_block = receive
         self._meter = meter
         self._clock = clock
         self._limits = limits
+
         self._outbox: BoundedQueue[bytes] = BoundedQueue(limits.outbox_frames, limits.outbox_bytes)
         self._inbox: BoundedQueue[m.Message] = BoundedQueue(limits.inbox_frames, limits.inbox_bytes)
         self._own_requests = OwnRequests(self._enqueue, self._enqueue_urgent, limits)
         self._early_frames: deque[bytes] = deque()
+
         self._close_requested: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()
         self._finished = asyncio.Event()
+
         self._last_frame_at = self.connected_at
         self._round_trips: deque[float] = deque(maxlen=_RTT_SAMPLES)
         self._is_dispatching = False
@@ -137,6 +146,7 @@ class Connection:
 
     @property
     def is_relayed(self) -> bool:
+        """Whether the connection passes through a relay."""
         return self.route.kind is RouteKind.RELAYED
 
     @property
@@ -170,7 +180,8 @@ class Connection:
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         block = await self._fetch_block(self, cid, max_bytes)
-        self.bytes_in += len(block or b"")
+        if block is not None:
+            self.bytes_in += len(block)
         return block
 
     async def receive_block(self, cid: Cid, sink: BlockSink) -> bool:
@@ -222,13 +233,18 @@ class Connection:
         size = 0
         for _ in range(self._limits.inbox_frames):
             frame = await self._socket.receive()
-            if (size := size + len(frame)) > self._limits.inbox_bytes:
+            size += len(frame)
+            if size > self._limits.inbox_bytes:
                 break
             envelope = decode_message(frame, Stage.OPEN)
             if envelope.request is None or not isinstance(envelope.message, m.Ping | m.Join):
                 self._early_frames.append(frame)
                 continue
-            reply = await admit(envelope.message) if isinstance(envelope.message, m.Join) else m.Pong()
+            reply: m.Joined | m.Pong
+            if isinstance(envelope.message, m.Join):
+                reply = await admit(envelope.message)
+            else:
+                reply = m.Pong()
             await self._socket.send(encode_message(m.Envelope(reply, reply=envelope.request)))
             if isinstance(reply, m.Joined) and reply.state is m.JoinState.ADMITTED:
                 return
@@ -267,6 +283,7 @@ class Connection:
     async def _run_tasks(
         self, serve: ServeHandler, on_request: RequestHandler, on_message: MessageHandler
     ) -> ConnectionEnd:
+        """Run all tasks of the connection until one of them ends it, and return the reason."""
         ends: list[ConnectionEnd] = []
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -283,11 +300,9 @@ class Connection:
         except* _EndSignal as group:
             ends += [error.end for error in _flatten_errors(group) if isinstance(error, _EndSignal)]
         except* ChannelError as group:
-            ends += [
-                ConnectionEnd(cause.code, cause.reason)
-                for cause in _flatten_errors(group)
-                if isinstance(cause, ChannelError)
-            ]
+            for cause in _flatten_errors(group):
+                if isinstance(cause, ChannelError):
+                    ends.append(ConnectionEnd(cause.code, cause.reason))
         except* (ConnectionClosed, SocketEnded):
             ends.append(_CONNECTION_LOST)
         except* Exception as group:
@@ -297,11 +312,7 @@ class Connection:
         # does.
         if self._close_requested.done():
             ends.append(self._close_requested.result())
-        # The peer's fault is a more useful reason than the broken connection that followed.
-        return next(
-            (end for end in ends if end is not _CONNECTION_LOST),
-            _CONNECTION_LOST if ends else _INTERNAL_ERROR,
-        )
+        return _choose_end(ends)
 
     async def _serve(self, serve: ServeHandler) -> None:
         try:
@@ -311,9 +322,11 @@ class Connection:
             return
 
     async def _await_close_request(self) -> NoReturn:
-        raise _EndSignal(await asyncio.shield(self._close_requested))
+        end = await asyncio.shield(self._close_requested)
+        raise _EndSignal(end)
 
     async def _enqueue(self, envelope: m.Envelope) -> None:
+        """Queue a message for sending, and wait while the queue is full."""
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         frame = encode_message(envelope)
@@ -321,10 +334,12 @@ class Connection:
         await self._outbox.put(frame, len(frame))
 
     def _enqueue_urgent(self, envelope: m.Envelope) -> bool:
+        """Queue a message ahead of the others, without waiting. Return whether it was queued."""
         frame = encode_message(envelope)
         return self._outbox.put_first(frame, len(frame))
 
     async def _write_loop(self) -> NoReturn:
+        """Send the queued frames, and end the connection if the peer stops reading."""
         while True:
             frame = await self._outbox.get()
             try:
@@ -335,6 +350,7 @@ class Connection:
             self.bytes_out += len(frame)
 
     async def _deliver_loop(self, on_message: MessageHandler) -> NoReturn:
+        """Pass the peer's messages to their handler, one at a time."""
         while True:
             message = await self._inbox.get()
             try:
@@ -344,8 +360,12 @@ class Connection:
                     raise
 
     async def _read_loop(self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests) -> NoReturn:
+        """Decode and dispatch each frame, beginning with those that arrived before `run`."""
         while True:
-            frame = self._early_frames.popleft() if self._early_frames else await self._socket.receive()
+            if self._early_frames:
+                frame = self._early_frames.popleft()
+            else:
+                frame = await self._socket.receive()
             self.bytes_in += len(frame)
             envelope = decode_message(frame, Stage.OPEN)
             self.records_in += _count_records(envelope.message)
@@ -357,11 +377,13 @@ class Connection:
     async def _dispatch(
         self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests, envelope: m.Envelope, size: int
     ) -> None:
+        """Route a message to the request that it answers, to a task of its own, or to the inbox."""
         message = envelope.message
         request = envelope.request
         if envelope.reply is not None:
             # A reply that arrives after its timeout is no fault, but counts as unrequested traffic.
-            if not await self._own_requests.on_reply(envelope.reply, message):
+            was_awaited = await self._own_requests.on_reply(envelope.reply, message)
+            if not was_awaited:
                 await self._throttle(size)
             return
         await self._throttle(size)
@@ -383,22 +405,26 @@ class Connection:
                 await self._inbox.put(message, size)
 
     async def _throttle(self, size: int) -> None:
+        """Charge a frame to the peer's budget, and pause reading if that is exceeded."""
         delay = self._meter.charge(size, self._clock())
         if delay > 0:
             await asyncio.sleep(delay)
 
     async def _keep_alive(self) -> NoReturn:
+        """Ping the peer regularly, and more often at first."""
         intervals = chain(_FIRST_PINGS_SECONDS, repeat(self._limits.ping_seconds))
         while True:
             await self._ping(self._limits.pong_seconds)
             await asyncio.sleep(min(next(intervals), self._limits.ping_seconds))
 
     async def _ping_on_request(self) -> NoReturn:
+        """Ping the peer whenever `check_alive` asks for it."""
         while True:
             await self._check_requested.wait()
             await self._ping(self._limits.check_seconds)
 
     async def _ping(self, timeout_s: float) -> None:
+        """Measure the round-trip time, or end the connection if the peer is silent."""
         sent_at = self._clock()
         try:
             await self._own_requests.ping(timeout_s)
@@ -412,6 +438,7 @@ class Connection:
             self.rtt_ms = min(self._round_trips)
 
     def _finish(self, end: ConnectionEnd) -> None:
+        """Mark the connection as ended, and fail all that waits for it."""
         self.ended = end
         self._finished.set()
         if not self._close_requested.done():
@@ -422,10 +449,24 @@ class Connection:
         self._inbox.close(error)
 
 
+def _choose_end(ends: list[ConnectionEnd]) -> ConnectionEnd:
+    """Choose the reason to report, from those with which a connection's tasks ended."""
+    if not ends:
+        return _INTERNAL_ERROR
+    for end in ends:
+        # The peer's fault is a more useful reason than the broken connection that followed.
+        if end is not _CONNECTION_LOST:
+            return end
+    return _CONNECTION_LOST
+
+
 def _flatten_errors(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:
     errors: list[BaseException] = []
     for error in group.exceptions:
-        errors += _flatten_errors(error) if isinstance(error, BaseExceptionGroup) else [error]
+        if isinstance(error, BaseExceptionGroup):
+            errors += _flatten_errors(error)
+        else:
+            errors.append(error)
     return errors
 
 
@@ -438,4 +479,6 @@ def _end_from_close(message: m.Close) -> ConnectionEnd:
 
 
 def _count_records(message: m.Message) -> int:
-    return len(message.blocks) if isinstance(message, m.Records | m.Push | m.Grants) else 0
+    if isinstance(message, m.Records | m.Push | m.Grants):
+        return len(message.blocks)
+    return 0

@@ -12,6 +12,7 @@ import sqlite3
 import time
 from collections.abc import Callable
 from hashlib import sha256
+from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowName
@@ -52,6 +53,18 @@ class CommittedRowChanges:
     rows: tuple[RowChange, ...]
 
 
+class _ChangedRow(NamedTuple):
+    """A row of `period_sum` before and after a transaction. A sum is None where the row does not exist."""
+
+    scope: bytes
+    author: bytes
+    period: int
+    old_count: int
+    old_sum: bytes | None
+    new_count: int
+    new_sum: bytes | None
+
+
 class RowFeed:
     """Reporter of each commit's changes to the table `period_sum`.
 
@@ -67,7 +80,7 @@ class RowFeed:
         self._committed_version = 0
         self._pending_changes: CommittedRowChanges | None = None
         self._notify: Callable[[CommittedRowChanges], None] | None = None
-        self._comparison_time: Callable[[], int] = int
+        self._comparison_time: Callable[[], int] = lambda: 0
 
     def watch(
         self, listener: Callable[[CommittedRowChanges], None], comparison_time: Callable[[], int]
@@ -93,16 +106,18 @@ class RowFeed:
             " FROM temp.row_before AS b LEFT JOIN main.period_sum AS s"
             " ON (s.scope, s.author, s.period) = (b.scope, b.author, b.period)"
         ).fetchall()
-        if changed_rows:
-            db.execute("DELETE FROM temp.row_before")
-            self._started_version += 1
-            if self._notify is not None:
-                instant = self._comparison_time()
-                self._pending_changes = CommittedRowChanges(
-                    self._started_version, tuple(_build_row_change(db, row, instant) for row in changed_rows)
-                )
+        if not changed_rows:
+            return
+        db.execute("DELETE FROM temp.row_before")
+        self._started_version += 1
+        if self._notify is None:
+            return
+        instant = self._comparison_time()
+        changes = tuple(_build_row_change(db, _ChangedRow(*row), instant) for row in changed_rows)
+        self._pending_changes = CommittedRowChanges(self._started_version, changes)
 
     def after_commit(self) -> None:
+        """Pass the changes that `before_commit` collected to the listener."""
         self._committed_version = self._started_version
         changes = self._pending_changes
         self._pending_changes = None
@@ -121,6 +136,7 @@ class RowFeed:
         """
         for _ in range(_MAX_TRIES):
             version = self._committed_version
+            # SQLite takes a transaction's snapshot at its first read.
             db.execute("SELECT 1 FROM period_sum LIMIT 1").fetchone()
             if self._started_version == version:
                 return version
@@ -130,19 +146,29 @@ class RowFeed:
         return None
 
 
-def _build_row_change(
-    db: sqlite3.Connection, row: tuple[bytes, bytes, int, int, bytes | None, int, bytes | None], instant: int
-) -> RowChange:
-    scope, author, period, old_count, old_sum, new_count, new_sum = row
-    (needs_correction,) = db.execute(
+def _build_row_change(db: sqlite3.Connection, row: _ChangedRow, instant: int) -> RowChange:
+    needs_correction = _has_future_or_expired_records(db, row, instant)
+    return RowChange(
+        RowName(row.scope, AuthorId(row.author), row.period),
+        _summarise(row.old_count, row.old_sum),
+        _summarise(row.new_count, row.new_sum),
+        even=not needs_correction,
+    )
+
+
+def _has_future_or_expired_records(db: sqlite3.Connection, row: _ChangedRow, instant: int) -> bool:
+    """Tell whether a row's sum includes records that a comparison as of `instant` leaves out."""
+    (exists,) = db.execute(
         "SELECT EXISTS (SELECT 1 FROM record WHERE wire AND scope = ?1 AND author = ?2 AND period = ?3"
         " AND time > ?4) OR EXISTS (SELECT 1 FROM record WHERE author = ?2 AND expires IS NOT NULL"
         " AND expires <= ?4 AND wire AND scope = ?1 AND period = ?3)",
-        (scope, author, period, instant),
+        (row.scope, row.author, row.period, instant),
     ).fetchone()
-    return RowChange(
-        RowName(scope, AuthorId(author), period),
-        None if old_sum is None else (old_count, sha256(old_sum).digest()),
-        None if new_sum is None else (new_count, sha256(new_sum).digest()),
-        even=not needs_correction,
-    )
+    return bool(exists)
+
+
+def _summarise(count: int, row_sum: bytes | None) -> tuple[int, bytes] | None:
+    """Return a row's count and the hash of its sum, or None if the row does not exist."""
+    if row_sum is None:
+        return None
+    return count, sha256(row_sum).digest()
