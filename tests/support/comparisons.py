@@ -33,7 +33,7 @@ class Comparisons:
         async def compare() -> None:
             # As a minute later, when the records that came lately may be fetched again.
             if sync.is_caught_up(compared=True):
-                sync._run_effects(
+                sync._driver.run_effects(
                     sync._node.device_removed(
                         node.inside.daemon.social.people.view.neighbours, node.inside.now()
                     )
