@@ -9,7 +9,7 @@ They compare a root hash, then rows, then ids.
        parts -->
        <-- lacks (what A lacks)
 
-Then each side fetches what it lacks. The owner carries out the effects in their order; it gives rows and ids
+Then each side fetches what it lacks. The caller carries out the effects in order; it gives rows and ids
 when the machine asks, and abandons a comparison that does not end.
 """
 

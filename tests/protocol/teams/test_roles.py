@@ -1,4 +1,4 @@
-"""Roles, links for readers and `followed_team_id`, as the changes of a circle make them."""
+"""Roles, links for readers and `follows`, as the changes of a circle make them."""
 
 from __future__ import annotations
 

@@ -271,7 +271,7 @@ class FeedRefresher:
     async def _follow_move(
         self, feed: StoredFeed, response: FetchResult, facts: FeedFacts
     ) -> tuple[FetchResult, FeedFacts, str | None]:
-        """Follow `itunes:new_facts-feed-url` if the show goes on there, or else return a notice for the
+        """Follow `itunes:new-feed-url` if the show goes on there, or else return a notice for the
         user.
         """
         own_urls = {_without_secrets(feed.url), _without_secrets(response.address)}

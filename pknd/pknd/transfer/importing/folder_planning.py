@@ -427,9 +427,9 @@ def folder_history(db: sqlite3.Connection, item: Cid) -> set[str]:
     return {path for path in (*stated_paths, *placed_paths) if path is not None}
 
 
-def _strip_folders(path: str | None, shares_names: Sequence[str]) -> str | None:
+def _strip_folders(path: str | None, folder_names: Sequence[str]) -> str | None:
     """Take folders off the end of a path; None if it does not end with them."""
-    end = typed_path("/".join(shares_names)).rstrip("/")
+    end = typed_path("/".join(folder_names)).rstrip("/")
     return path.removesuffix(end) or TOP if path and path.endswith(end) else None
 
 

@@ -58,7 +58,7 @@ _MEDIA_SUFFIXES = (*PICTURE_SUFFIXES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Hidden folders in which a wiki keeps all that people attach."""
 _MAX_LEVELS_ABOVE = 3
-"""The user may name `docs_folder`, or a folder in it, while the configuration lies above."""
+"""The user may name `docs`, or a folder in it, while the configuration lies above."""
 _WIKI_GENERATORS = (Generator.WIKI, Generator.WIKI_JS)
 _HEAD_BYTES = 4096
 

@@ -84,7 +84,7 @@ def title_and_text(source: str) -> tuple[str | None, str]:
 
 
 def without_hidden(source: str) -> str:
-    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden_tag` or an inline style."""
+    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden` or an inline style."""
     source = _INVISIBLE_MARKUP.sub("", source)
     visible_parts = []
     offset = 0

@@ -1,4 +1,4 @@
-"""Automatic copies of the database in the home's folder `list_backups`.
+"""Automatic copies of the database in the home's folder `backups`.
 
 A copy is made after the first items, daily, when the database doubles, and before a migration. The latest two
 are kept, but a retraction deletes all older ones. An old copy is deleted only after a newer one was verified.
