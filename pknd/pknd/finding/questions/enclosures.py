@@ -52,12 +52,9 @@ _MAX_CACHED_PICTURE_LISTS = 256
 def picture_size(record: Record) -> int | None:
     """Return the size of a picture, and None for any other record."""
     payload = record.body.payload if isinstance(record.body, Item) else None
-    return payload.size if payload and payload.type.startswith("image/") else None
-
-
-def _find_embedded_pictures(text: str) -> dict[str, Cid]:
-    links = {link.target: None for link, _, is_embedded in find_local_links(text) if is_embedded}
-    return {link: cid for link in links if (cid := item_id_in_link(link))}
+    if payload and payload.type.startswith("image/"):
+        return payload.size
+    return None
 
 
 class Enclosures:
@@ -76,33 +73,8 @@ class Enclosures:
 
         `question` is the item that will get the enclosing comment.
         """
-        return await self._sign_with_pictures(
-            text, pictures, circle_of_one(reader), Item("", answers=question)
-        )
-
-    async def _sign_with_pictures(
-        self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item
-    ) -> list[SignedDraft]:
-        files: dict[str, SignedDraft] = {}
-        for number, (link, original) in enumerate(pictures.items(), 1):
-            media_type, data = await self.read_content(original)
-            # The file's own name may tell more than the picture does.
-            name = f"picture-{number}{suffix_for(media_type)}"
-            picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
-            [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
-
-        def build_draft() -> UnsignedVersion:
-            markdown = rewrite_local_links(
-                text, {link: cid_text(file.record.id) for link, file in files.items()}
-            )
-            title = leading_heading(markdown)[1] or "A note"
-            data = markdown.encode()
-            note = ParsedContent(
-                ItemKind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
-            )
-            return UnsignedVersion(note, audience, fields=fields, is_by_others=True).with_fields(onward=True)
-
-        return [*await self._publisher.sign([await asyncio.to_thread(build_draft)]), *files.values()]
+        fields = Item("", answers=question)
+        return await self._sign_with_pictures(text, pictures, circle_of_one(reader), fields)
 
     async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
         """Return the media type and the bytes of a version, without camera metadata."""
@@ -118,16 +90,19 @@ class Enclosures:
         arrived.
         """
         enclosure = await self._load_received(note, writer)
-        payload = body_of(enclosure.record).payload if enclosure and is_enclosure(enclosure.record) else None
-        if enclosure is None or payload is None or payload.size > MAX_TEXT_BYTES:
+        if enclosure is None or not is_enclosure(enclosure.record):
             return None
-        return (await self.read_content(enclosure))[1].decode(errors="replace")
+        payload = body_of(enclosure.record).payload
+        if payload is None or payload.size > MAX_TEXT_BYTES:
+            return None
+        _, data = await self.read_content(enclosure)
+        return data.decode(errors="replace")
 
     async def sign_relayed_copy(
         self, note: Cid, writer: AuthorId, reader: AuthorId, question: Cid
     ) -> list[SignedDraft]:
         """Sign a copy of an enclosure for relaying to `reader`. Return [] if it is deleted or too large."""
-        return await self._sign_copy(note, writer, circle_of_one(reader), question, None)
+        return await self._sign_copy(note, writer, circle_of_one(reader), question, speaker=None)
 
     async def sign_kept_copy(
         self, note: Cid, answer: ThreadEntry, audience: str, preconditions: tuple[Precondition, ...]
@@ -141,68 +116,9 @@ class Enclosures:
             raise DomainError(
                 ErrorCode.CONFLICT, "the note was deleted or is too large, so nothing was written"
             )
-        return [
-            replace(signed_drafts[0], draft=replace(signed_drafts[0].draft, preconditions=preconditions)),
-            *signed_drafts[1:],
-        ]
-
-    async def _sign_copy(
-        self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None
-    ) -> list[SignedDraft]:
-        """Sign a copy of a note that `writer` sealed for the user. Return [] if it is deleted or too large.
-
-        Without a `speaker`, a line that credits the writer is added. With one, the note has that line
-        already.
-        """
-        if (text := await self.read_received_text(note, writer)) is None:
-            return []
-        # While a picture is missing, this call is repeated at each change of the store.
-        slot: Slot[dict[str, Cid]] = self._picture_lists.slot(note)
-        if (picture_ids := slot.value) is None:
-            if len(picture_ids := await asyncio.to_thread(_find_embedded_pictures, text)) > MAX_PICTURES:
-                return []
-            slot.store(picture_ids)
-        pictures = {
-            link: picture
-            for link, cid in picture_ids.items()
-            if (picture := await self._load_received(cid, writer))
-            and ATTACHED_FIELD in picture.record.extra
-            and picture_size(picture.record)
-        }
-        if sum(picture_size(picture.record) or 0 for picture in pictures.values()) > MAX_TOTAL_PICTURE_BYTES:
-            return []
-        # The writer may go offline soon, so all downloads begin at once.
-        for picture in pictures.values():
-            await self._contents.download(picture, 0)
-        if speaker is None:
-            speaker = public_name(self._publisher.people, writer)
-            text += f"\n\n*Written by {speaker}.*"
-        fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
-        return await self._sign_with_pictures(text, pictures, audience, fields)
-
-    async def _load_received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
-        """Load a record that `writer` sealed for the user alone. Return None if it was deleted.
-
-        Raises DomainError while it has not arrived.
-        """
-        expected_origin = (writer, circle_of_one(self._publisher.people.me))
-
-        def find(db: sqlite3.Connection) -> StoredRecord | None:
-            state = state_of(db, cid)
-            is_sent = (state.creator, state.audience) == expected_origin
-            if has_ended(db, cid, cid) if is_sent else is_retracted(db, cid, writer):
-                return None
-            # A foreign record counts as missing, so that the writer does not learn what is stored here.
-            if (stored := get_record(db, cid)) is None or (
-                stored.record.author,
-                stored.record.audience,
-            ) != expected_origin:
-                raise DomainError(
-                    ErrorCode.UNREACHABLE, "the enclosed note has not arrived yet", "try again later"
-                )
-            return stored
-
-        return await self._store.read(find)
+        copy, *pictures = signed_drafts
+        draft = replace(copy.draft, preconditions=preconditions)
+        return [replace(copy, draft=draft), *pictures]
 
     def check_obsolete(self, db: sqlite3.Connection, stored: StoredRecord) -> tuple[bool, set[Cid]]:
         """Tell whether one of the user's enclosures or kept notes should now be deleted.
@@ -213,43 +129,150 @@ class Enclosures:
         note = stored.record.item_id
         body = body_of(stored.record)
         source = get_record(db, body.derived_from) if body.derived_from else None
-        items = [body.answers, body_of(source.record).answers if source and source.record.is_item else None]
+        questions = [body.answers]
+        if source and source.record.is_item:
+            questions.append(body_of(source.record).answers)
         commented_item = ENCLOSURE_ITEM.of(note).get(db)
-        inputs = {Cid(cid) for cid in (note, body.derived_from, commented_item, *items) if cid}
+        dependencies = {Cid(cid) for cid in (note, body.derived_from, commented_item, *questions) if cid}
         if state_of(db, note).ended:
-            return False, inputs
+            return False, dependencies
         if body.derived_from and has_ended(db, body.derived_from, body.derived_from):
-            return True, inputs
-        if any(is_deleted(db, item) for item in items if item):
-            return True, inputs
+            return True, dependencies
+        if any(is_deleted(db, question) for question in questions if question):
+            return True, dependencies
         if is_kept_note(stored.record):
-            # Two devices may have kept it at once.
             copies = [copy.record.item_id for copy in kept_notes(db, body.derived_from or note, me)]
-            has_moved = body.answers is not None and has_ended(db, body.answers)
-            return has_moved or note in copies[1:], inputs.union(copies)
+            has_question_moved = body.answers is not None and has_ended(db, body.answers)
+            # Two devices may have kept it at once.
+            is_duplicate = note in copies[1:]
+            return has_question_moved or is_duplicate, dependencies.union(copies)
         if commented_item is None:
-            return False, inputs
-        comments = (
-            comment.record.body for comment in remarks_by_author(db, Cid(commented_item), "comment", me)
-        )
-        return not any(isinstance(body, Comment) and body.encloses == note for body in comments), inputs
+            return False, dependencies
+        return not _is_enclosed(db, note, Cid(commented_item), me), dependencies
 
     async def delete(self, note: Cid) -> None:
         """Retract a note together with its attached pictures."""
 
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
-            if (version := current_version(db, note)) is None:
+            version = current_version(db, note)
+            if version is None:
                 return []
-            files = [
-                file
-                for file in plan_attachments(db, [note], self._publisher.people)
-                if file.new_audience is None
-            ]
-            drafts = (
-                retraction_draft(file.audience, file.stored.record.item_id, *file.preconditions)
-                for file in files
-            )
-            return [retraction_draft(version.record.audience, note), *drafts]
+            drafts = [retraction_draft(version.record.audience, note)]
+            for file in plan_attachments(db, [note], self._publisher.people):
+                if file.new_audience is None:
+                    item = file.stored.record.item_id
+                    drafts.append(retraction_draft(file.audience, item, *file.preconditions))
+            return drafts
 
         await self._publisher.commit_plan(plan)
         await self._store.write(ENCLOSURE_ITEM.of(note).remove)
+
+    async def _sign_copy(
+        self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None
+    ) -> list[SignedDraft]:
+        """Sign a copy of a note that `writer` sealed for the user. Return [] if it is deleted or too large.
+
+        Without a `speaker`, a line that credits the writer is added. With one, the note has that line
+        already.
+        """
+        text = await self.read_received_text(note, writer)
+        if text is None:
+            return []
+        pictures = await self._load_received_pictures(note, text, writer)
+        if pictures is None:
+            return []
+        # The writer may go offline soon, so all downloads begin at once.
+        for picture in pictures.values():
+            await self._contents.download(picture, 0)
+        if speaker is None:
+            speaker = public_name(self._publisher.people, writer)
+            text += f"\n\n*Written by {speaker}.*"
+        fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
+        return await self._sign_with_pictures(text, pictures, audience, fields)
+
+    async def _sign_with_pictures(
+        self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item
+    ) -> list[SignedDraft]:
+        """Sign a copy of each picture, and a note that links to the copies. Return the note first."""
+        files: dict[str, SignedDraft] = {}
+        for number, (link, original) in enumerate(pictures.items(), 1):
+            media_type, data = await self.read_content(original)
+            # The file's own name may tell more than the picture does.
+            name = f"picture-{number}{suffix_for(media_type)}"
+            picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
+            [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
+        draft = await asyncio.to_thread(_draft_note, text, files, audience, fields)
+        signed_note = await self._publisher.sign([draft])
+        return [*signed_note, *files.values()]
+
+    async def _load_received_pictures(
+        self, note: Cid, text: str, writer: AuthorId
+    ) -> dict[str, StoredRecord] | None:
+        """Load the pictures of a received note, by link. Return None if they are too many or too large."""
+        # While a picture is missing, this call is repeated at each change of the store.
+        slot: Slot[dict[str, Cid]] = self._picture_lists.slot(note)
+        picture_ids = slot.value
+        if picture_ids is None:
+            picture_ids = await asyncio.to_thread(_find_embedded_pictures, text)
+            if len(picture_ids) > MAX_PICTURES:
+                return None
+            slot.store(picture_ids)
+        pictures: dict[str, StoredRecord] = {}
+        for link, cid in picture_ids.items():
+            picture = await self._load_received(cid, writer)
+            if picture and ATTACHED_FIELD in picture.record.extra and picture_size(picture.record):
+                pictures[link] = picture
+        total_bytes = sum(picture_size(picture.record) or 0 for picture in pictures.values())
+        if total_bytes > MAX_TOTAL_PICTURE_BYTES:
+            return None
+        return pictures
+
+    async def _load_received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
+        """Load a record that `writer` sealed for the user alone. Return None if it was deleted.
+
+        Raises DomainError while it has not arrived.
+        """
+        expected_origin = (writer, circle_of_one(self._publisher.people.me))
+
+        def was_deleted(db: sqlite3.Connection) -> bool:
+            state = state_of(db, cid)
+            if (state.creator, state.audience) == expected_origin:
+                return has_ended(db, cid, cid)
+            return is_retracted(db, cid, writer)
+
+        def find(db: sqlite3.Connection) -> StoredRecord | None:
+            if was_deleted(db):
+                return None
+            stored = get_record(db, cid)
+            # A foreign record counts as missing, so that the writer does not learn what is stored here.
+            if stored is None or (stored.record.author, stored.record.audience) != expected_origin:
+                raise DomainError(
+                    ErrorCode.UNREACHABLE, "the enclosed note has not arrived yet", "try again later"
+                )
+            return stored
+
+        return await self._store.read(find)
+
+
+def _draft_note(text: str, files: Mapping[str, SignedDraft], audience: str, fields: Item) -> UnsignedVersion:
+    """Draft a note whose pictures point at `files`, and which has no other local links."""
+    file_ids = {link: cid_text(file.record.id) for link, file in files.items()}
+    markdown = rewrite_local_links(text, file_ids)
+    title = leading_heading(markdown)[1] or "A note"
+    data = markdown.encode()
+    note = ParsedContent(
+        ItemKind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
+    )
+    return UnsignedVersion(note, audience, fields=fields, is_by_others=True).with_fields(onward=True)
+
+
+def _is_enclosed(db: sqlite3.Connection, note: Cid, item: Cid, author: AuthorId) -> bool:
+    """Tell whether one of the author's comments on `item` encloses `note`."""
+    bodies = (comment.record.body for comment in remarks_by_author(db, item, "comment", author))
+    return any(isinstance(body, Comment) and body.encloses == note for body in bodies)
+
+
+def _find_embedded_pictures(text: str) -> dict[str, Cid]:
+    """Map the target of each embedded link that names an item to that item's id."""
+    links = dict.fromkeys(link.target for link, _, is_embedded in find_local_links(text) if is_embedded)
+    return {link: cid for link in links if (cid := item_id_in_link(link))}

@@ -9,7 +9,7 @@ import asyncio
 import sqlite3
 from dataclasses import replace
 from functools import partial
-from itertools import count
+from typing import NamedTuple
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.enclosures import IntroduceRequest
@@ -17,7 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.records.ids import Cid, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.rosters import CIRCLE_NAME_BYTES, member_name, named_circle
 from pknd.base.advice import join_command
@@ -31,6 +31,7 @@ from pknd.library.remarks.service import RemarkService, SignedEnclosure
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.team_membership import confirmation_error
 from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.view import PeopleView
 from pknd.social.wiring import SocialWing
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -48,6 +49,14 @@ _CONSENT_TEXT = (
     " {0} gets neither your searches nor what you write for trusted people."
     " The invitation passes through {1}, and you have only their word for who {0} is."
 )
+
+
+class _Offer(NamedTuple):
+    """A received offer. `note` is the enclosure that has the invitation link."""
+
+    sender_name: str
+    go_between: AuthorId
+    note: Cid
 
 
 class Introductions:
@@ -72,28 +81,30 @@ class Introductions:
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
         """Accept the offer `ref`, or send an offer below the forwarded question, answer or reply `ref`."""
-        record = (await self._env.store.read(partial(find_record, ref=ref))).record
-        body = record.body
+        read = self._env.store.read
+        stored = await read(partial(find_record, ref=ref))
         view = self._social.people.view
-        if (
-            isinstance(body, Comment)
-            and body.introduces
-            and body.encloses
-            and body.speaker
-            and record.author != view.me
-        ):
-            if not await self._env.store.read(partial(is_enclosure_recipient, person=view.me, copy=record)):
-                raise DomainError(
-                    ErrorCode.CONFLICT, "this offer is for another person", "make one of your own"
-                )
-            return await self._accept_offer(ref, record, body.speaker, body.encloses, request)
+        offer = _as_received_offer(stored.record, view.me)
+        if offer is None:
+            return await self._make_offer(view, ref, request)
+        if not await read(partial(is_enclosure_recipient, person=view.me, copy=stored.record)):
+            raise DomainError(ErrorCode.CONFLICT, "this offer is for another person", "make one of your own")
+        return await self._accept_offer(ref, offer, request)
+
+    async def run(self) -> None:
+        """Keep deleting the teams of offers that expired or were withdrawn."""
+        changed = self._env.store.changes.wakeup(Topic.REMOVALS)
+        while True:
+            await self._env.store.pause.wait()
+            await self._clean_up_ended_offers()
+            await changed.wait(_CLEANUP_INTERVAL_SECONDS, debounce=DEBOUNCE_SECONDS)
+
+    async def _make_offer(self, view: PeopleView, ref: str, request: IntroduceRequest) -> Remark:
+        """Send an offer to the person behind the go-between, once the user has agreed to the terms."""
         addressee = await self._env.store.read(partial(self._note_answers.find_addressee, ref=ref))
         if addressee.other_side is None:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                "this question did not come through a friend",
-                "write to its asker directly",
-            )
+            problem = "this question did not come through a friend"
+            raise DomainError(ErrorCode.CONFLICT, problem, "write to its asker directly")
         if not request.yes:
             terms = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
             terms += f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
@@ -109,47 +120,34 @@ class Introductions:
         view = self._social.people.view
         store = self._env.store
         my_name = public_name(view, view.me)
-        base_name = " and ".join(map(_first_name, (my_name, addressee.name)))
+        base_name = f"{_first_name(my_name)} and {_first_name(addressee.name)}"
         used_names = {circle.name.casefold() for circle in view.circles.values()}
-
-        def reserve_team_name(db: sqlite3.Connection) -> str:
-            names = (f"{base_name} {number}" if number > 1 else base_name for number in count(1))
-            name = next(
-                name
-                for name in names
-                if name.casefold() not in used_names and not known_circle(db, named_circle(view.me, name))
-            )
-            mark_team_of_two(db, named_circle(view.me, name))
-            OFFERED_TEAM.of(named_circle(view.me, name)).put(db, b"")
-            return name
-
-        name = await store.write(reserve_team_name)
+        name = await store.write(lambda db: _reserve_team_name(db, view.me, base_name, used_names))
         await self._social.circles.create(name, CircleRequest())
         link = await self._network.invitations.invite(InviteRequest(circle=name))
         text = (
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
-        enclosed = SignedEnclosure(
-            await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question)),
-            introduces=True,
-        )
-        await store.write(partial(OFFERED_TEAM.of(named_circle(view.me, name)).put, value=enclosed.note))
+        signed_drafts = await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question))
+        enclosed = SignedEnclosure(signed_drafts, introduces=True)
+        team = named_circle(view.me, name)
+        await store.write(partial(OFFERED_TEAM.of(team).put, value=enclosed.note))
         remark = await self._note_answers.write_comment(ref, addressee, comment_text, enclosed)
         notice = f"{addressee.name} can accept for seven days, unless you delete this comment"
         return replace(remark, warnings=(*remark.warnings, notice))
 
-    async def _accept_offer(
-        self, ref: str, offer: Record, name: str, note: Cid, request: IntroduceRequest
-    ) -> Remark:
-        text = await self._enclosures.read_received_text(note, offer.author)
+    async def _accept_offer(self, ref: str, offer: _Offer, request: IntroduceRequest) -> Remark:
+        """Join the team of an offer's invitation, once the user has agreed to the terms."""
+        name = offer.sender_name
+        text = await self._enclosures.read_received_text(offer.note, offer.go_between)
         if text is None:
             raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")
         if self._network.joins.check_invitation(text).kind is not Kind.CIRCLE:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
-            terms = _CONSENT_TEXT.format(name, self._social.people.view.name(offer.author)[0])
+            terms = _CONSENT_TEXT.format(name, self._social.people.view.name(offer.go_between)[0])
             raise confirmation_error(
                 f"{terms} {name} is the team's admin, and can add other people later."
                 " The question's readers see your name and that you accepted",
@@ -163,38 +161,62 @@ class Introductions:
             notice = f"you and {name} are now connected, and can ask and write to each other"
         return replace(remark, warnings=(*remark.warnings, notice))
 
-    async def run(self) -> None:
-        """Keep deleting the teams of offers that expired or were withdrawn."""
-        changed = self._env.store.changes.wakeup(Topic.REMOVALS)
-        while True:
-            await self._env.store.pause.wait()
-            await self._clean_up_ended_offers()
-            await changed.wait(_CLEANUP_INTERVAL_SECONDS, debounce=DEBOUNCE_SECONDS)
-
     async def _clean_up_ended_offers(self) -> None:
         """Remove the links of expired or withdrawn offers, and delete their teams if nobody joined."""
         store = self._env.store
         async with self._offer_lock:
-            for team, links in (await store.read(self._find_ended_offers)).items():
+            ended_offers = await store.read(self._find_ended_offers)
+            for team, links in ended_offers.items():
                 for number in links:
                     await self._network.invitations.remove(number)
-                # Read after the link is removed, since a guest may just have joined.
-                circle = await store.read(partial(known_circle, circle=team))
-                view = self._social.people.view
-                if circle and team in view.circles and circle.people | circle.former == {view.me}:
-                    await self._social.circles.delete(audience_label(view, team))
+                # Only after the link is removed, since a guest may just have joined.
+                await self._delete_team_if_unused(team)
                 await store.write(OFFERED_TEAM.of(team).remove)
+
+    async def _delete_team_if_unused(self, team: str) -> None:
+        """Delete a team if the user is the only member that it ever had."""
+        circle = await self._env.store.read(partial(known_circle, circle=team))
+        view = self._social.people.view
+        if not circle or team not in view.circles:
+            return
+        if circle.people | circle.former == {view.me}:
+            await self._social.circles.delete(audience_label(view, team))
 
     def _find_ended_offers(self, db: sqlite3.Connection) -> dict[str, list[int]]:
         """Map the team of each expired or withdrawn offer to the number of its link, if that still exists."""
-        ended = {}
+        ended: dict[str, list[int]] = {}
         for team, note in OFFERED_TEAM.members(db).items():
-            links = [
-                invitation for invitation in saved_invitations(db, own=True) if invitation.circle == team
-            ][:1]
-            if not (links and links[0].content.expires > self._env.now() and get_record(db, Cid(note))):
-                ended[team] = [invitation.number for invitation in links]
+            links = [link for link in saved_invitations(db, own=True) if link.circle == team]
+            if not links:
+                ended[team] = []
+                continue
+            has_expired = links[0].content.expires <= self._env.now()
+            if has_expired or not get_record(db, Cid(note)):
+                ended[team] = [links[0].number]
         return ended
+
+
+def _as_received_offer(record: Record, me: AuthorId) -> _Offer | None:
+    """Return the offer in a comment that another person relayed. Return None for any other record."""
+    body = record.body
+    if not isinstance(body, Comment) or record.author == me:
+        return None
+    if body.introduces and body.encloses and body.speaker:
+        return _Offer(body.speaker, record.author, body.encloses)
+    return None
+
+
+def _reserve_team_name(db: sqlite3.Connection, me: AuthorId, base_name: str, used_names: set[str]) -> str:
+    """Find a free name by numbering `base_name`, and record its team as offered."""
+    name = base_name
+    number = 1
+    while name.casefold() in used_names or known_circle(db, named_circle(me, name)):
+        number += 1
+        name = f"{base_name} {number}"
+    team = named_circle(me, name)
+    mark_team_of_two(db, team)
+    OFFERED_TEAM.of(team).put(db, b"")
+    return name
 
 
 def _first_name(name: str) -> str:

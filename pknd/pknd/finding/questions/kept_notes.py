@@ -34,6 +34,8 @@ from pknd.storage.store.records.states import current_version, state_of
 
 
 class _KeepingPlan(NamedTuple):
+    """The answer whose note is to be kept, and the user's copy of that note if there is one already."""
+
     question: StoredRecord
     side: Side
     answer: ThreadEntry
@@ -62,9 +64,12 @@ class KeptNotes:
             signed_drafts = await self._enclosures.sign_kept_copy(
                 plan.note, plan.answer, audience, plan.preconditions
             )
-        note = signed_drafts[0].record if plan.existing_copy is None else plan.existing_copy.record
+            note = signed_drafts[0].record
+        else:
+            note = plan.existing_copy.record
         solution = solution_of(plan.side)
-        if solution and solution.comment_id == plan.answer.post.comment_id and not request.text:
+        is_marked_already = solution and solution.comment_id == plan.answer.post.comment_id
+        if is_marked_already and not request.text:
             if signed_drafts:
                 await self._publisher.commit(signed_drafts)
             remark = self._remarks.build_reply(note, plan.question, unchanged=not signed_drafts)
@@ -78,6 +83,7 @@ class KeptNotes:
         return replace(remark, warnings=(notice, *remark.warnings))
 
     def _plan_keeping(self, db: sqlite3.Connection, ref: str) -> _KeepingPlan:
+        """Find the answer `ref` and its note. Raises DomainError if the user may not keep the note."""
         view = self._publisher.people
         record = find_record(db, ref).record
         question = current_version(db, record.item_id)
@@ -96,11 +102,5 @@ class KeptNotes:
             step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(existing_copy.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
         is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_notes(db, note, view.me))))
-        return _KeepingPlan(
-            question,
-            side,
-            answer,
-            note,
-            existing_copy,
-            (not_ended_or_erased(state_of(db, side.item)), is_unchanged),
-        )
+        preconditions = (not_ended_or_erased(state_of(db, side.item)), is_unchanged)
+        return _KeepingPlan(question, side, answer, note, existing_copy, preconditions)

@@ -1,4 +1,8 @@
-"""Answering a question with a copy of one of the user's notes. Exactly the previewed text is sent."""
+"""Answering a question with a copy of one of the user's notes. Exactly the previewed text is sent.
+
+`preview` cleans the note and shows it. `send` cleans the previewed text again, and refuses it if that changes
+anything.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import TextState
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import (
     MAX_PICTURES,
@@ -45,7 +50,7 @@ from pknd.library.remarks.service import RemarkService, SignedEnclosure, check_n
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.lookup import StoredRecord, get_record
@@ -86,6 +91,32 @@ class _CleanedNote(NamedTuple):
     omissions: tuple[str, ...]
 
 
+class _LinkReview:
+    """The pictures that go along with a note, and the links that are left out, as collected link by link."""
+
+    def __init__(self) -> None:
+        self.picture_ids: dict[str, str] = {}
+        """The id of each chosen picture, by its link in the original text."""
+        self.pictures: dict[str, StoredRecord] = {}
+        """Each chosen picture, by its link in the cleaned text."""
+        self.previews: list[EnclosedPicture] = []
+        self.file_names: set[str] = set()
+        """The titles and file names of all embedded items, whether they go along or not."""
+        self.omissions: list[str] = []
+
+    def add_picture(self, link: str, picture: StoredRecord, preview: EnclosedPicture) -> None:
+        self.picture_ids[link] = preview.id
+        self.pictures[f"pkn:{preview.id}"] = picture
+        self.previews.append(preview)
+
+    def apply_to(self, text: str) -> str:
+        """Point the text's pictures at their ids, and remove the other local links and the file names."""
+        # The description of an omitted picture becomes plain text, and titles are found by their new ids.
+        text = without_file_names(text, self.file_names)
+        text = rewrite_local_links(text, self.picture_ids)
+        return without_file_names(text, self.file_names)
+
+
 class NoteAnswers:
     """Service that previews and sends a copy of one of the user's notes as an answer."""
 
@@ -112,34 +143,31 @@ class NoteAnswers:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "a preview is of a note or of a text", "give one of them"
             )
-        text, targets = (
-            await self._read_own_note(request.note, request.section)
-            if request.note
-            else (request.text or "", {})
-        )
+        text = request.text or ""
+        targets: Mapping[str, str] = {}
+        if request.note:
+            text, targets = await self._read_own_note(request.note, request.section)
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
-        text, _, picture_previews, omissions = await self._clean_note(text, targets)
-        readers = (
-            *([addressee.name] if addressee.other_side else []),
-            self._people.view.name(addressee.person)[0],
-        )
+        note = await self._clean_note(text, targets)
+        readers = [self._people.view.name(addressee.person)[0]]
+        if addressee.other_side:
+            readers.insert(0, addressee.name)
         preview = EnclosurePreview(
             addressee.reply_to,
             addressee.question,
-            text,
-            readers,
+            note.text,
+            tuple(readers),
             addressee.comment_readers,
-            picture_previews,
-            omissions,
+            note.picture_previews,
+            note.omissions,
             addressee.delay_warning,
         )
         if not addressee.can_be_kept:
             return preview
         choices = (f"For {addressee.name} and the readers of the question", f"For {addressee.name} only")
-        return replace(
-            preview, choices=choices, for_readers_notice=_FOR_READERS_NOTICE.format(addressee.name)
-        )
+        notice = _FOR_READERS_NOTICE.format(addressee.name)
+        return replace(preview, choices=choices, for_readers_notice=notice)
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
         """Write a comment with the text of a preview as its enclosure."""
@@ -147,17 +175,16 @@ class NoteAnswers:
         if request.for_readers and not addressee.can_be_kept:
             problem = "a note can be for the readers only of a question to a team or to trusted people"
             raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {addressee.name} only")
-        text, pictures, *_ = await self._clean_note(request.enclosure, {})
-        if text != request.enclosure:
+        note = await self._clean_note(request.enclosure, {})
+        if note.text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
-        await asyncio.to_thread(check_no_secret, text, PUBLIC)
+        await asyncio.to_thread(check_no_secret, note.text, PUBLIC)
         signed_drafts = await self._enclosures.sign(
-            text, pictures, addressee.person, parse_cid(addressee.question)
+            note.text, note.pictures, addressee.person, parse_cid(addressee.question)
         )
-        return await self.write_comment(
-            ref, addressee, request.text, SignedEnclosure(signed_drafts, for_readers=request.for_readers)
-        )
+        enclosed = SignedEnclosure(signed_drafts, for_readers=request.for_readers)
+        return await self.write_comment(ref, addressee, request.text, enclosed)
 
     async def write_comment(
         self, ref: str, addressee: Addressee, text: str, enclosed: SignedEnclosure
@@ -174,40 +201,34 @@ class NoteAnswers:
         view = self._people.view
         state, question, reply_to = self._remarks.find_target(db, ref, CommentRequest("", answer=True))
         other_side = read_other_side(db, view, question.record, reply_to)
-        person = other_side.go_between if other_side else state.owner or question.record.author
-        friend_name = view.name(person)[0]
-        problem = None
-        if person == view.me:
-            problem = "a note goes to the person who asks, or to the writer of a passed-on answer"
-        elif other_side and not other_side.crossing.relays:
-            problem = f"{friend_name}'s pkn passes no note or invitation of yours on to {other_side.name}"
-        elif other_side and other_side.problem:
-            problem = f"{other_side.name} would not get it: {other_side.problem}"
-        elif person not in view.neighbours:
-            problem = f"{friend_name} is no friend or colleague of yours, so a note might never arrive"
+        if other_side:
+            person = other_side.go_between
+            name = other_side.name
+        else:
+            person = state.owner or question.record.author
+            name = public_name(view, person)
+        problem = _reason_cannot_enclose(view, person, other_side)
         if problem:
             raise DomainError(ErrorCode.CONFLICT, problem, "answer in words")
-        readers = [other_side.readers] if other_side else []
-        if state.circle or not state.audience or state.owner == view.me:
-            readers.append(
-                ("the team " if state.circle else "") + describe_audience(view, state.audience or PUBLIC)
-            )
-        name = other_side.name if other_side else public_name(view, person)
-        delay_warning = (
-            f"{friend_name} is not connected now. This waits until your computers connect,"
-            " since a team's mailbox carries nothing that is for one person."
-        )
         referral = referral_in(question.record)
-        audience = referral.readers if referral else audience_kind_of(state.audience)
+        audience_kind = referral.readers if referral else audience_kind_of(state.audience)
         return Addressee(
             cid_text(reply_to),
             cid_text(state.item),
             person,
             name,
             other_side,
-            ", and ".join(readers) or "the question's readers",
-            "" if person in self._online_people() else delay_warning,
-            can_be_kept=state.owner != view.me and audience in KEPT_NOTE_AUDIENCES,
+            _describe_comment_readers(view, state, other_side),
+            self._delay_warning(view, person),
+            can_be_kept=state.owner != view.me and audience_kind in KEPT_NOTE_AUDIENCES,
+        )
+
+    def _delay_warning(self, view: PeopleView, person: AuthorId) -> str:
+        if person in self._online_people():
+            return ""
+        return (
+            f"{view.name(person)[0]} is not connected now. This waits until your computers connect,"
+            " since a team's mailbox carries nothing that is for one person."
         )
 
     async def _read_own_note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
@@ -218,13 +239,14 @@ class NoteAnswers:
             raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
         if not note.have_payload:
             note = await self._items.show(ref, fetch=True, timeout_s=FETCH_TIMEOUT_SECONDS)
-        text = note.document_text or "\n\n".join(filter(None, (note.text, note.url)))
+        text = note.document_text or "\n\n".join(part for part in (note.text, note.url) if part)
         if not text.strip() or note.text_state is TextState.UNREACHABLE:
             raise DomainError(
                 ErrorCode.NO_PAYLOAD, f"this computer has no text of {note.title!r}", "choose another note"
             )
         media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
-        return await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section), note.targets
+        markdown = await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section)
+        return markdown, note.targets
 
     async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
         """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""
@@ -238,47 +260,50 @@ class NoteAnswers:
         text = await asyncio.to_thread(
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
-        links = await asyncio.to_thread(
-            lambda: [(link.target, is_embedded) for link, _, is_embedded in find_local_links(text)]
-        )
-        picture_ids = dict[str, str]()
-        pictures = dict[str, StoredRecord]()
-        omissions = list[str]()
-        picture_previews = list[EnclosedPicture]()
-        picture_names = set[str]()
-        for link, is_embedded in dict.fromkeys(links):
-            cid = item_id_in_link(link) or item_id_in_link(f"pkn:{targets.get(link)}")
-            target = await self._store.read(partial(_find_current_version, cid=cid)) if cid else None
-            name = body_of(target.record).title if target else link.strip("[]")
-            if is_embedded:
-                picture_names |= {name, (body_of(target.record).name if target else None) or name}
-            if target is None or not is_embedded or not picture_size(target.record):
-                omissions.append(f'"{name}" stays here, and the link to it is left out')
-            elif isinstance(picture := await self._check_picture(target, pictures), str):
-                omissions.append(f'the picture "{name}" stays here: {picture}')
-            else:
-                picture_ids[link], pictures[f"pkn:{picture.id}"] = picture.id, target
-                picture_previews.append(picture)
-        # The description of an omitted picture becomes plain text, and titles are found by their new ids.
-        text = await asyncio.to_thread(
-            lambda: without_file_names(
-                rewrite_local_links(without_file_names(text, picture_names), picture_ids), picture_names
-            )
-        )
+        links = await asyncio.to_thread(_distinct_local_links, text)
+        review = _LinkReview()
+        for link, is_embedded in links:
+            target = await self._load_link_target(link, targets)
+            await self._review_link(review, link, target, is_embedded=is_embedded)
+        text = await asyncio.to_thread(review.apply_to, text)
         return _CleanedNote(
             text.lstrip("\n").rstrip(),
-            pictures,
-            tuple(dict.fromkeys(picture_previews)),
-            tuple(dict.fromkeys(omissions)),
+            review.pictures,
+            tuple(dict.fromkeys(review.previews)),
+            tuple(dict.fromkeys(review.omissions)),
         )
+
+    async def _load_link_target(self, link: str, targets: Mapping[str, str]) -> StoredRecord | None:
+        """Load the current version of the item that a link names, by id or through `targets`."""
+        cid = item_id_in_link(link) or item_id_in_link(f"pkn:{targets.get(link)}")
+        if not cid:
+            return None
+        return await self._store.read(partial(_find_current_version, cid=cid))
+
+    async def _review_link(
+        self, review: _LinkReview, link: str, target: StoredRecord | None, *, is_embedded: bool
+    ) -> None:
+        """Add a link to `review`, as a picture that goes along or as an omission."""
+        name = body_of(target.record).title if target else link.strip("[]")
+        if is_embedded:
+            review.file_names.add(name)
+            if target:
+                review.file_names.add(body_of(target.record).name or name)
+        if target is None or not is_embedded or not picture_size(target.record):
+            review.omissions.append(f'"{name}" stays here, and the link to it is left out')
+            return
+        outcome = await self._check_picture(target, review.pictures)
+        if isinstance(outcome, str):
+            review.omissions.append(f'the picture "{name}" stays here: {outcome}')
+        else:
+            review.add_picture(link, target, outcome)
 
     async def _check_picture(
         self, picture: StoredRecord, others: Mapping[str, StoredRecord]
     ) -> EnclosedPicture | str:
         """Describe a picture to enclose, or return the reason why it cannot be sent along with `others`."""
-        if not await self._store.read(
-            lambda db: is_own_work(db, picture.record.item_id, self._people.view.me)
-        ):
+        file = picture.record
+        if not await self._store.read(lambda db: is_own_work(db, file.item_id, self._people.view.me)):
             return "it belongs to a team or another person"
         sizes = {stored.rowid: picture_size(stored.record) or 0 for stored in (picture, *others.values())}
         if len(sizes) > MAX_PICTURES or sum(sizes.values()) > MAX_TOTAL_PICTURE_BYTES:
@@ -289,7 +314,6 @@ class NoteAnswers:
             return error.message
         if await asyncio.to_thread(retains_location, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
             return "it tells where it was taken, and pkn cannot remove that"
-        file = picture.record
         return EnclosedPicture(
             cid_text(file.id),
             cid_text(file.item_id),
@@ -299,7 +323,41 @@ class NoteAnswers:
         )
 
 
+def _reason_cannot_enclose(view: PeopleView, person: AuthorId, other_side: OtherSide | None) -> str | None:
+    """Return the reason why no enclosure can be sealed for `person`, or None if one can."""
+    friend_name = view.name(person)[0]
+    if person == view.me:
+        return "a note goes to the person who asks, or to the writer of a passed-on answer"
+    if other_side and not other_side.crossing.relays:
+        return f"{friend_name}'s pkn passes no note or invitation of yours on to {other_side.name}"
+    if other_side and other_side.problem:
+        return f"{other_side.name} would not get it: {other_side.problem}"
+    if person not in view.neighbours:
+        return f"{friend_name} is no friend or colleague of yours, so a note might never arrive"
+    return None
+
+
+def _describe_comment_readers(view: PeopleView, question: ItemState, other_side: OtherSide | None) -> str:
+    """Describe the people who can read the comment that carries an enclosure."""
+    readers = []
+    if other_side:
+        readers.append(other_side.readers)
+    if question.circle or not question.audience or question.owner == view.me:
+        audience = describe_audience(view, question.audience or PUBLIC)
+        readers.append(f"the team {audience}" if question.circle else audience)
+    return ", and ".join(readers) or "the question's readers"
+
+
+def _distinct_local_links(text: str) -> list[tuple[str, bool]]:
+    """List the targets of a text's local links, each with whether it is embedded, without repeats."""
+    links = ((link.target, is_embedded) for link, _, is_embedded in find_local_links(text))
+    return list(dict.fromkeys(links))
+
+
 def _find_current_version(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
+    """Find the current version of the item that `cid` names. Return None if it is in the trash."""
     stored = get_record(db, cid)
     item = current_item_id(db, stored.record.item_id if stored else cid)
-    return None if state_of(db, item).is_trashed else current_version(db, item)
+    if state_of(db, item).is_trashed:
+        return None
+    return current_version(db, item)

@@ -28,7 +28,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import answers_on, closing_marks, question_status_of
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import CLOSED
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
@@ -40,6 +40,7 @@ from pknd.library.remarks.conversation import describe_conversation
 from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records import states
@@ -94,11 +95,13 @@ class QuestionList:
         self._waiting_cache = Memo(_MAX_CACHED_AUDIENCES)
 
     async def list_questions(self, question_filter: QuestionFilter) -> Questions:
+        """List the questions by group. If the limit cuts the list, those that still wait are kept first."""
+
         def work(db: sqlite3.Connection) -> Questions:
-            rows = [
-                self._build_row(db, listed, with_hints=question_filter.hints and number < _MAX_HINTS)
-                for number, listed in enumerate(self._find_questions(db, question_filter))
-            ]
+            rows = []
+            for number, listed in enumerate(self._find_questions(db, question_filter)):
+                with_hints = question_filter.hints and number < _MAX_HINTS
+                rows.append(self._build_row(db, listed, with_hints=with_hints))
             groups = list(GROUP_TITLES)
             rows.sort(key=lambda row: (not row.act, groups.index(row.group)))
             shown = sorted(rows[: question_filter.limit], key=lambda row: groups.index(row.group))
@@ -122,19 +125,22 @@ class QuestionList:
                 for listed in self._find_questions(db, question_filter)
             ]
 
-        return slot.store(await store.read(work)) if slot.value is None else slot.value
+        if slot.value is not None:
+            return slot.value
+        return slot.store(await store.read(work))
 
     async def list_most_urgent(self, audience: str | None, limit: int) -> list[Question]:
         """List the user's own questions that have answers, and then the questions that they can help with."""
-        candidates = sorted(await self.list_waiting(audience), key=_urgency_key)[:_MAX_HOME_HINTS]
+        waiting = await self.list_waiting(audience)
+        candidates = sorted(waiting, key=_urgency_key)[:_MAX_HOME_HINTS]
 
         def with_hints(db: sqlite3.Connection) -> Iterator[Question]:
             for question in candidates:
                 item = parse_cid(question.item)
-                if version := states.current_version(db, item):
-                    yield self._build_row(
-                        db, _ListedQuestion(version, read_side(db, item), question.active), with_hints=True
-                    )
+                version = states.current_version(db, item)
+                if version:
+                    listed = _ListedQuestion(version, read_side(db, item), question.active)
+                    yield self._build_row(db, listed, with_hints=True)
 
         rows = await self._env.store.read(lambda db: sorted(with_hints(db), key=_urgency_key))
         # The user has done their part for the others.
@@ -148,28 +154,34 @@ class QuestionList:
         return await self._describe_question(side.item)
 
     async def reopen(self, ref: str) -> Question:
+        """Reopen the user's question by retracting the marks that closed it."""
         side = await self._env.store.read(partial(self._read_own_question, ref=ref))
-        if marks := closing_marks(side):
-            await self._publisher.commit(
-                [retraction_draft(mark.record.audience, mark.comment_id) for mark in marks]
-            )
+        marks = closing_marks(side)
+        if marks:
+            retractions = [retraction_draft(mark.record.audience, mark.comment_id) for mark in marks]
+            await self._publisher.commit(retractions)
             await self._env.store.erase_traces()
         return await self._describe_question(side.item)
 
     async def skip(self, ref: str, *, is_skipped: bool = True) -> Question:
         """Hide another person's question from the list, or show it again. Nobody else learns of it."""
         side = await self._env.store.read(partial(self._read_question, ref=ref))
-        if is_skipped and side.owner == self._env.keys.author and side.referral is None:
+        if is_skipped and self._is_asked_by_user(side):
             raise DomainError(ErrorCode.CONFLICT, "this question is your own", "close it instead")
         setting = SKIPPED_QUESTION.of(side.item)
-        await self._env.store.write(partial(setting.put, value=True) if is_skipped else setting.remove)
+        if is_skipped:
+            await self._env.store.write(partial(setting.put, value=True))
+        else:
+            await self._env.store.write(setting.remove)
         return await self._describe_question(side.item)
 
     async def lost_note_warnings(self, ref: str) -> tuple[str, ...]:
         """Return warnings about the received and kept notes that would be deleted with a question."""
 
         def work(db: sqlite3.Connection) -> tuple[str, ...]:
-            return tuple(warn_of_lost_notes(db, self._publisher.people, find_item(db, ref).record.item_id))
+            view = self._publisher.people
+            item = find_item(db, ref).record.item_id
+            return tuple(warn_of_lost_notes(db, view, item))
 
         return await self._env.store.read(work)
 
@@ -181,10 +193,14 @@ class QuestionList:
 
     def _read_own_question(self, db: sqlite3.Connection, ref: str) -> Side:
         side = self._read_question(db, ref)
-        if side.owner != self._env.keys.author or side.referral is not None:
+        if not self._is_asked_by_user(side):
             problem = "only the person who asked can close or reopen a question"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "to take it off your list, skip it")
         return side
+
+    def _is_asked_by_user(self, side: Side) -> bool:
+        """Tell whether the user is the asker. The owner of a referral is only its go-between."""
+        return side.owner == self._env.keys.author and side.referral is None
 
     async def _describe_question(self, item: Cid) -> Question:
         def work(db: sqlite3.Connection) -> Question:
@@ -193,11 +209,8 @@ class QuestionList:
                 f"SELECT {_LAST_ACTIVITY_SQL} FROM record WHERE rowid = ?",  # noqa: S608
                 (version.rowid,),
             ).fetchone()
-            return self._build_row(
-                db,
-                _ListedQuestion(version, read_side(db, item), last_activity or version.record.time),
-                with_hints=True,
-            )
+            listed = _ListedQuestion(version, read_side(db, item), last_activity or version.record.time)
+            return self._build_row(db, listed, with_hints=True)
 
         return await self._env.store.read(work)
 
@@ -207,17 +220,10 @@ class QuestionList:
         """Yield the questions that pass the filter, the most recently active first."""
         view = self._publisher.people
         now = self._env.now()
-        audience = None if question_filter.audience is None else find_audience(view, question_filter.audience)
-        clause, values = filter_clauses(
-            ItemFilter(kind="question", audience=audience, now=now, one_per_item=True)
-        )
-        rows = db.execute(
-            f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "  # noqa: S608
-            f"WHERE {clause}"
-            f" AND ({BY_KNOWN} OR {BY_COLLEAGUE}) ORDER BY active DESC, record.id",
-            values,
-        ).fetchall()
-        questions = [(stored_from_row(row[:-1]), row[-1]) for row in rows]
+        audience = None
+        if question_filter.audience is not None:
+            audience = find_audience(view, question_filter.audience)
+        questions = _read_questions_by_activity(db, audience, now)
         items = {version.record.item_id for version, _ in questions}
         for version, last_activity in questions:
             item = version.record.item_id
@@ -226,9 +232,8 @@ class QuestionList:
             # The question stands for its referrals.
             if original_id is not None and (is_own or original_id in items):
                 continue
-            is_hidden = not is_own and (
-                now - last_activity > MAX_IDLE_MS or SKIPPED_QUESTION.of(item).exists(db)
-            )
+            is_idle = now - last_activity > MAX_IDLE_MS
+            is_hidden = not is_own and (is_idle or SKIPPED_QUESTION.of(item).exists(db))
             if is_hidden and not question_filter.all:
                 continue
             side = read_side(db, item)
@@ -236,11 +241,14 @@ class QuestionList:
                 yield _ListedQuestion(version, side, last_activity)
 
     def _build_row(self, db: sqlite3.Connection, listed: _ListedQuestion, *, with_hints: bool) -> Question:
+        """Describe a question for the list. With `with_hints`, search for matching notes and experts."""
         view = self._publisher.people
         side = listed.side
         conversation = describe_conversation(db, view, side)
         is_waiting = question_status_of(side, view).is_unresolved and not conversation.skipped
-        passing = self._describe_passing(db, listed.version) if is_waiting and with_hints else None
+        passing = None
+        if is_waiting and with_hints:
+            passing = self._describe_passing(db, listed.version)
         answers = answers_on(side, view)
         if not is_waiting:
             hint = _describe_outcome(conversation)
@@ -250,19 +258,15 @@ class QuestionList:
         else:
             has_answered = any(post.author == view.me and not post.comment.speaker for post in answers)
             hint, action = _next_step_as_helper(passing or Passing(), conversation, has_answered=has_answered)
-        is_for_me = side.referral is not None or only_member(side.audience or "") == view.me
-        can_help = action in (SEND_NOTE, PASS_ON) or (is_for_me and action == ANSWER)
-        group = HELP if can_help else OTHERS
-        owner = view.name(side.owner or listed.version.record.author)[0]
-        asker = "you" if conversation.own else owner
+        asker, go_between = _name_asker_and_go_between(view, listed, is_own=conversation.own)
         state = states.state_of(db, side.item)
         return Question(
             cid_text(side.item),
             state.text_merge.title,
             conversation.state,
-            YOURS if conversation.own else group,
-            side.referral.asker if side.referral else asker,
-            owner if side.referral else None,
+            _choose_group(side, action, view.me, is_own=conversation.own),
+            asker,
+            go_between,
             audience_label(view, side.audience or PUBLIC),
             state.created_at,
             listed.last_activity,
@@ -274,7 +278,44 @@ class QuestionList:
         )
 
 
+def _read_questions_by_activity(
+    db: sqlite3.Connection, audience: str | None, now: int
+) -> list[tuple[StoredRecord, int]]:
+    """Read the questions of known people and colleagues with their last activity, the latest first."""
+    item_filter = ItemFilter(kind="question", audience=audience, now=now, one_per_item=True)
+    clause, values = filter_clauses(item_filter)
+    rows = db.execute(
+        f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "  # noqa: S608
+        f"WHERE {clause}"
+        f" AND ({BY_KNOWN} OR {BY_COLLEAGUE}) ORDER BY active DESC, record.id",
+        values,
+    ).fetchall()
+    return [(stored_from_row(row[:-1]), row[-1]) for row in rows]
+
+
+def _name_asker_and_go_between(
+    view: PeopleView, listed: _ListedQuestion, *, is_own: bool
+) -> tuple[str, str | None]:
+    """Name the person who asks, and the person who passed the question on, if any."""
+    side = listed.side
+    owner = view.name(side.owner or listed.version.record.author)[0]
+    if side.referral:
+        return side.referral.asker, owner
+    if is_own:
+        return "you", None
+    return owner, None
+
+
+def _choose_group(side: Side, action: str, me: AuthorId, *, is_own: bool) -> str:
+    if is_own:
+        return YOURS
+    is_for_me = side.referral is not None or only_member(side.audience or "") == me
+    can_help = action in (SEND_NOTE, PASS_ON) or (is_for_me and action == ANSWER)
+    return HELP if can_help else OTHERS
+
+
 def _urgency_key(question: Question) -> tuple[bool, ...]:
+    """Sort answers to read first, then the questions that the user can help with, and mere waiting last."""
     return question.act != READ, question.group != HELP, question.act == WAIT
 
 
@@ -302,14 +343,15 @@ def _next_step_as_helper(
     if passing.problem:
         return f"{passing.asker} gets no more answers: {passing.problem}", WAIT
     if passing.notes:
-        return (
-            f'Your note "{passing.notes[0].title}" may answer it',
-            SEND_NOTE if passing.takes_notes else ANSWER,
-        )
+        action = SEND_NOTE if passing.takes_notes else ANSWER
+        return f'Your note "{passing.notes[0].title}" may answer it', action
     if conversation.referrals:
-        recipients = f" to {', '.join(passing.recipients)}" if passing.recipients else ""
-        return f"You passed it on{recipients}", WAIT
+        hint = "You passed it on"
+        if passing.recipients:
+            hint += " to " + ", ".join(passing.recipients)
+        return hint, WAIT
     if passing.may_know:
         names = " and ".join(person.author_name for person in passing.may_know)
-        return f"{names} may know", PASS_ON if passing.allowed else ANSWER
+        action = PASS_ON if passing.allowed else ANSWER
+        return f"{names} may know", action
     return "", ANSWER

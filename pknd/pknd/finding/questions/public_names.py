@@ -10,4 +10,5 @@ from pknd.social.trust.view import PeopleView
 
 def public_name(view: PeopleView, person: AuthorId) -> str:
     """Return the name that a person gave themselves. The user's petname for them is private."""
-    return truncate_utf8(" ".join(view.names.get(person, "").split()), MAX_REFERRAL_NAME_BYTES) or "A friend"
+    name = " ".join(view.names.get(person, "").split())
+    return truncate_utf8(name, MAX_REFERRAL_NAME_BYTES) or "A friend"

@@ -1,4 +1,8 @@
-"""Relay of answers and replies between the two sides of a forwarded question (SPEC, Questions)."""
+"""Relay of answers and replies between the two sides of a forwarded question (SPEC, Questions).
+
+Each round of `Relay.run` finds the subjects whose records have changed, plans the writes that each subject
+needs, and commits them. `pkn_protocol.questions.duties` decides which records a go-between owes.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ from typing import NamedTuple
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.duties import CopyDuty, Duty, ForbidDuty, ReportDuty, RetractDuty, plan_duties
+from pkn_protocol.questions.facts import Post
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import (
@@ -42,6 +47,7 @@ from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
 from pknd.social.trust.audiences import describe_audience
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import MAX_CONVERSATION_ITEMS, Topic
 from pknd.storage.store.records.conversations import copied_originals, question_of, read_carried_question
@@ -54,11 +60,13 @@ _FIRST_RETRY_SECONDS = 2.0
 _MAX_RETRY_SECONDS = 900.0
 _HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
+_Write = Callable[[], Awaitable[object]]
+
 
 class _RelayPlan(NamedTuple):
     """The writes that a question or note needs, and the ids of the items whose changes may require more."""
 
-    writes: list[Callable[[], Awaitable[object]]]
+    writes: list[_Write]
     dependencies: set[Cid]
     has_deletions: bool = False
     alert: Alert | None = None
@@ -88,41 +96,83 @@ class Relay:
         self._alerts: dict[Cid, Alert] = {}
 
     async def alerts(self) -> list[Alert]:
+        """List the kept notes that should be deleted, but are where the user can no longer write."""
         return list(self._alerts.values())
 
     async def run(self) -> None:
         """Process each subject again whenever its records change. Unrelated writes cost nothing here."""
         store = self._env.store
-        backoff = 0.0
         changed = store.changes.wakeup(Topic.CONVERSATIONS, Topic.PEOPLE, Topic.CONNECTIONS)
-        planned_for = None
+        previous_people = None
         unfinished = set[Cid]()
+        backoff = 0.0
         while True:
             await store.pause.wait()
-            queue = store.changes.conversation_items
-            view = self._publisher.people
-            people = (
-                view.opinions,
-                view.circles,
-                view.stale_members,
-                view.left_circles,
-                view.removed_devices,
-            )
-            replan_all = people != planned_for or len(queue) == MAX_CONVERSATION_ITEMS
-            planned_for = people
-            touched = {Cid(queue.popleft()) for _ in range(len(queue))}
-            subjects = unfinished.union(*(self._subjects_by_dependency.get(cid, ()) for cid in touched))
-            if replan_all:
-                subjects.update(*self._subjects_by_dependency.values())
-                self._subjects_by_dependency.clear()
-            if replan_all or touched:
-                subjects |= await store.read(
-                    partial(self._find_subjects, among=None if replan_all else touched)
-                )
+            people = _facts_for_planning(self._publisher.people)
+            have_people_changed = people != previous_people
+            previous_people = people
+            subjects = await self._collect_subjects(unfinished, have_people_changed=have_people_changed)
             unfinished = await self._process_subjects(subjects)
-            backoff = min(2 * backoff or _FIRST_RETRY_SECONDS, _MAX_RETRY_SECONDS) if unfinished else 0
+            backoff = _next_backoff(backoff) if unfinished else 0
             if await changed.wait(backoff or None, debounce=DEBOUNCE_SECONDS):
                 backoff = 0
+
+    async def _collect_subjects(self, unfinished: set[Cid], *, have_people_changed: bool) -> set[Cid]:
+        """Empty the queue of changed items, and return the subjects to plan in this round."""
+        store = self._env.store
+        queue = store.changes.conversation_items
+        may_have_overflowed = len(queue) == MAX_CONVERSATION_ITEMS
+        changed_items = {Cid(queue.popleft()) for _ in range(len(queue))}
+        subjects = set(unfinished)
+        if have_people_changed or may_have_overflowed:
+            subjects.update(*self._subjects_by_dependency.values())
+            self._subjects_by_dependency.clear()
+            subjects |= await store.read(self._find_all_subjects)
+        elif changed_items:
+            for item in changed_items:
+                subjects.update(self._subjects_by_dependency.get(item, ()))
+            subjects |= await store.read(partial(self._find_subjects_of, items=changed_items))
+        return subjects
+
+    def _find_all_subjects(self, db: sqlite3.Connection) -> set[Cid]:
+        me = self._env.keys.author
+        rows = db.execute(
+            "SELECT item FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived)"  # noqa: S608
+            " AND (kind = 'question' OR (kind = 'note' AND author = ?))"
+            f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_HAS_OWN_MARK}",
+            (me, me),
+        )
+        return self._find_subjects_of(db, [Cid(item) for (item,) in rows])
+
+    def _find_subjects_of(self, db: sqlite3.Connection, items: Collection[Cid]) -> set[Cid]:
+        """Find the subjects that `items` are or belong to. A referral belongs to its question."""
+        subjects: set[Cid] = set()
+        for item in items:
+            current = self._find_own_version(db, item)
+            if current and question_of(current.record):
+                questions = (question_of(version.record) for version in stored_versions(db, item))
+                subjects.update(question for question in questions if question)
+            elif self._find_own_note(db, item) or self._has_own_mark(db, item):
+                subjects.add(item)
+        return subjects
+
+    def _find_own_version(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+        """Return the item's current version if the user owns the item."""
+        if owner_of(db, item) != self._env.keys.author:
+            return None
+        return current_version(db, item)
+
+    def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+        """Return the item's current version if it is one of the user's enclosures or kept notes."""
+        current = self._find_own_version(db, item)
+        if current and (is_enclosure(current.record) or is_kept_note(current.record)):
+            return current
+        return None
+
+    def _has_own_mark(self, db: sqlite3.Connection, item: Cid) -> bool:
+        """Tell whether the user has written a relayed copy or a status on the item."""
+        query = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
+        return db.execute(query, (item, self._env.keys.author)).fetchone() is not None
 
     async def _process_subjects(self, subjects: Collection[Cid]) -> set[Cid]:
         """Carry out the writes that `subjects` need. Return the subjects that must be retried."""
@@ -131,75 +181,52 @@ class Relay:
         has_deleted = False
         for subject in sorted(subjects):
             plan = await store.read(partial(self._plan_subject, subject=subject))
-            for cid in plan.dependencies:
-                self._subjects_by_dependency[cid].add(subject)
-            self._alerts.pop(subject, None)
-            if plan.alert:
-                self._alerts[subject] = plan.alert
-            has_deleted |= plan.has_deletions
+            self._remember_plan(subject, plan)
+            if plan.has_deletions:
+                has_deleted = True
             for write in plan.writes:
-                try:
-                    await write()
-                except DomainError as error:
-                    # Pictures may be on their way, and a section may wait for a removal.
-                    level = LogLevel.DEBUG if isinstance(error, WriteConflict) else LogLevel.WARNING
-                    log.event("answer.not_passed_on", level, reason=error.code)
+                if not await _try_write(write):
                     unfinished.add(subject)
         if has_deleted:
             await store.erase_traces()
         return unfinished
 
-    def _find_subjects(self, db: sqlite3.Connection, among: Collection[Cid] | None) -> set[Cid]:
-        """Find the subjects that the items in `among` are or belong to. With None, find all subjects."""
-        me = self._env.keys.author
-        if among is None:
-            rows = db.execute(
-                "SELECT item FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived)"  # noqa: S608
-                " AND (kind = 'question' OR (kind = 'note' AND author = ?))"
-                f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_HAS_OWN_MARK}",
-                (me, me),
-            )
-            among = [Cid(item) for (item,) in rows]
-        subjects: set[Cid] = set()
-        marked_query = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
-        for item in among:
-            current = current_version(db, item) if owner_of(db, item) == me else None
-            if current and question_of(current.record):
-                subjects.update(
-                    filter(None, (question_of(version.record) for version in stored_versions(db, item)))
-                )
-            elif self._find_own_note(db, item) or db.execute(marked_query, (item, me)).fetchone():
-                subjects.add(item)
-        return subjects
-
-    def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
-        """Return the item's current version if it is one of the user's enclosures or kept notes."""
-        current = current_version(db, item) if owner_of(db, item) == self._env.keys.author else None
-        return current if current and (is_enclosure(current.record) or is_kept_note(current.record)) else None
+    def _remember_plan(self, subject: Cid, plan: _RelayPlan) -> None:
+        """Record the items on which a subject depends, and replace its alert."""
+        for item in plan.dependencies:
+            self._subjects_by_dependency[item].add(subject)
+        self._alerts.pop(subject, None)
+        if plan.alert:
+            self._alerts[subject] = plan.alert
 
     def _plan_subject(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
-        if note := self._find_own_note(db, subject):
+        note = self._find_own_note(db, subject)
+        if note:
             return self._plan_note(db, note)
+        return self._plan_question(db, subject)
+
+    def _plan_question(self, db: sqlite3.Connection, question: Cid) -> _RelayPlan:
+        """Plan one write for each of the user's duties as the go-between of a question."""
         keys = self._env.keys
-        conversation = read_carried_question(db, subject, keys.author)
+        conversation = read_carried_question(db, question, keys.author)
         duties = plan_duties(conversation, self._publisher.people, keys.device)
-        sides = (conversation.question, *(passage.side for passage in conversation.referrals))
+        sides = (conversation.question, *(referral.side for referral in conversation.referrals))
         return _RelayPlan(
-            [self._prepare_write(db, duty, subject) for duty in duties],
-            {side.item for side in sides} | copied_originals(sides, keys.author),
+            writes=[self._prepare_write(db, duty, question) for duty in duties],
+            dependencies={side.item for side in sides} | copied_originals(sides, keys.author),
             has_deletions=any(isinstance(duty, RetractDuty) for duty in duties),
         )
 
     def _plan_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
+        """Plan the deletion of an obsolete note, or an alert if the user can no longer delete it."""
         is_obsolete, dependencies = self._enclosures.check_obsolete(db, note)
         if not is_obsolete:
             return _RelayPlan([], dependencies)
         view = self._publisher.people
         audience = note.record.audience or ""
         if may_write(view, audience):
-            return _RelayPlan(
-                [partial(self._enclosures.delete, note.record.item_id)], dependencies, has_deletions=True
-            )
+            delete = partial(self._enclosures.delete, note.record.item_id)
+            return _RelayPlan([delete], dependencies, has_deletions=True)
         problem = (
             f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
             f" {describe_audience(view, audience)}, since you can no longer write there"
@@ -207,12 +234,13 @@ class Relay:
         hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
         return _RelayPlan([], dependencies, alert=Alert("kept-note-stays", problem, hint))
 
-    def _prepare_write(
-        self, db: sqlite3.Connection, duty: Duty, question: Cid
-    ) -> Callable[[], Awaitable[object]]:
+    def _prepare_write(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> _Write:
+        """Draft the record that a duty calls for, and return the call that commits it."""
         match duty:
             case CopyDuty():
-                return partial(self._commit_copy, duty, *self._draft_copy(db, duty, question))
+                body = self._compose_copy(db, duty, question)
+                draft = self._draft_copy(db, duty, question)
+                return partial(self._commit_copy, duty, draft, body)
             case ReportDuty():
                 draft = report_draft(duty, not_ended_or_erased(state_of(db, duty.side.item)))
             case ForbidDuty():
@@ -228,25 +256,20 @@ class Relay:
             raise LookupError("a duty on an item that is not here")
         return audience_of_remark(db, version, self._publisher.people)
 
-    def _draft_copy(
-        self, db: sqlite3.Connection, duty: CopyDuty, question: Cid
-    ) -> tuple[UnsignedRecord, Comment]:
-        """Draft the relayed copy of a comment. The returned body still names the original's enclosure."""
+    def _compose_copy(self, db: sqlite3.Connection, duty: CopyDuty, question: Cid) -> Comment:
+        """Compose the body of a comment's relayed copy. It still names the original's enclosure."""
         view = self._publisher.people
         original = duty.original
-        earlier_copy = duty.existing_copy
         comment = original.comment
-        version = original.record.id
         speaker = public_name(view, original.author)
         source = duty.source.version or original.record
-        text = truncate_utf8(
-            with_public_ids(db, source, comment.text, original.author, view.me), MAX_ANSWER_BYTES
-        )
+        text = with_public_ids(db, source, comment.text, original.author, view.me)
         is_reply = duty.source.item == question
-        body = Comment(
+        separator = REPLY_SEPARATOR if is_reply else ANSWER_SEPARATOR
+        return Comment(
             duty.about,
-            speaker + (REPLY_SEPARATOR if is_reply else ANSWER_SEPARATOR) + text,
-            base=tuple(dict.fromkeys((original.comment_id, version))),
+            speaker + separator + truncate_utf8(text, MAX_ANSWER_BYTES),
+            base=_ids_of(original),
             mark=PASSED_ON,
             speaker=speaker,
             encloses=comment.encloses,
@@ -254,40 +277,85 @@ class Relay:
             for_readers=comment.for_readers and not is_reply,
             via=duty.via,
         )
-        draft = UnsignedRecord(
+
+    def _draft_copy(self, db: sqlite3.Connection, duty: CopyDuty, question: Cid) -> UnsignedRecord:
+        """Draft a comment's relayed copy, without its body. It replaces an earlier copy if there is one."""
+        version = duty.original.record.id
+        must_stay_current = [version]
+        replaces: tuple[Cid, ...] = ()
+        after = 0
+        if duty.existing_copy:
+            must_stay_current.append(duty.existing_copy.record.id)
+            replaces = _ids_of(duty.existing_copy)
+            after = duty.existing_copy.record.time
+        return UnsignedRecord(
             "comment",
             self._remark_audience(db, duty.target.item),
             duty.target.item,
-            tuple(dict.fromkeys((earlier_copy.comment_id, earlier_copy.record.id))) if earlier_copy else (),
-            after=earlier_copy.record.time if earlier_copy else 0,
+            replaces=replaces,
+            after=after,
             in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
             preconditions=[
                 not_ended_or_erased(state_of(db, question)),
                 not_ended_or_erased(state_of(db, duty.via)),
-                same_result(
-                    db,
-                    partial(_are_current, ids=(version, *([earlier_copy.record.id] if earlier_copy else ()))),
-                ),
+                same_result(db, partial(_are_current, ids=must_stay_current)),
             ],
         )
-        return draft, body
 
     async def _commit_copy(self, duty: CopyDuty, draft: UnsignedRecord, body: Comment) -> None:
         """Commit the relayed copy of a comment, with a copy of its enclosure if it has one."""
         signed_drafts: list[SignedDraft] = []
-        if original := body.encloses:
-            note = duty.existing_copy.comment.encloses if duty.existing_copy else None
-            if duty.existing_copy is None:
+        enclosure = body.encloses
+        if enclosure:
+            if duty.existing_copy:
+                relayed_note = duty.existing_copy.comment.encloses
+            else:
                 signed_drafts = await self._enclosures.sign_relayed_copy(
-                    original, duty.original.author, duty.reader, duty.target.item
+                    enclosure, duty.original.author, duty.reader, duty.target.item
                 )
-                note = signed_drafts[0].record.id if signed_drafts else None
-            address = f"(pkn:{cid_text(note)})" if note else " (not passed on)"
-            text = body.text.replace(f"(pkn:{cid_text(original)})", address)
-            body = replace(body, text=text, encloses=note)
+                relayed_note = signed_drafts[0].record.id if signed_drafts else None
+            body = _with_relayed_note(body, enclosure, relayed_note)
         body = replace(body, for_readers=body.for_readers and body.encloses is not None)
         await self._publisher.commit([*signed_drafts, replace(draft, body=body)])
 
 
+def _facts_for_planning(view: PeopleView) -> tuple[object, ...]:
+    """Select the facts about people whose change makes the relay plan all subjects again."""
+    return view.opinions, view.circles, view.stale_members, view.left_circles, view.removed_devices
+
+
+def _next_backoff(seconds: float) -> float:
+    if not seconds:
+        return _FIRST_RETRY_SECONDS
+    return min(2 * seconds, _MAX_RETRY_SECONDS)
+
+
+async def _try_write(write: _Write) -> bool:
+    """Carry out a write. Log the reason and return False if it was refused."""
+    try:
+        await write()
+    except DomainError as error:
+        # Pictures may be on their way, and a section may wait for a removal.
+        level = LogLevel.DEBUG if isinstance(error, WriteConflict) else LogLevel.WARNING
+        log.event("answer.not_passed_on", level, reason=error.code)
+        return False
+    return True
+
+
+def _ids_of(post: Post) -> tuple[Cid, ...]:
+    """Return the id of a comment, followed by the id of this version if the comment was edited."""
+    if post.comment_id == post.record.id:
+        return (post.comment_id,)
+    return post.comment_id, post.record.id
+
+
+def _with_relayed_note(body: Comment, enclosure: Cid, relayed_note: Cid | None) -> Comment:
+    """Make a comment name the relayed copy of its enclosure, or say that there is none."""
+    address = f"(pkn:{cid_text(relayed_note)})" if relayed_note else " (not passed on)"
+    text = body.text.replace(f"(pkn:{cid_text(enclosure)})", address)
+    return replace(body, text=text, encloses=relayed_note)
+
+
 def _are_current(db: sqlite3.Connection, ids: Collection[Cid]) -> bool:
-    return all((stored := get_record(db, cid)) and stored.shown for cid in ids)
+    records = (get_record(db, cid) for cid in ids)
+    return all(stored and stored.shown for stored in records)

@@ -1,10 +1,14 @@
-"""Forwarding of a question to a friend, a colleague or a team (SPEC, Questions, Referrals)."""
+"""Forwarding of a question to a friend, a colleague or a team (SPEC, Questions, Referrals).
+
+`describe_passing` suggests whom to ask, and `share` publishes the referral. The answers come back through
+`relay.py`.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
@@ -13,6 +17,7 @@ from pkn_protocol.control.remarks import Remark, ShareRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.questions.duties import ReportDuty, find_binding
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.records.circles import circle_of_one, only_member
@@ -43,6 +48,7 @@ from pknd.library.remarks.service import RemarkService, check_no_secret, validat
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.conversations import read_referrals, read_side
@@ -85,45 +91,69 @@ class Referrals:
         if record.kind != "question" or not question.head:
             return None
         owner = owner_of(db, record.item_id)
-        relays = body_of(record).relays
-
-        def find_notes(*, own: bool) -> list[Record]:
-            return [] if owner == view.me else self._expert_search.find_answering_notes(db, question, own=own)
-
-        def as_contributors(keys: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
-            return tuple(Contributor(*identify_person(view, key), own=False) for key in keys if key)
-
-        notes = _as_matching_notes(find_notes(own=True)[:_MAX_NOTES])
+        own_notes: list[Record] = []
+        if owner != view.me:
+            own_notes = self._expert_search.find_answering_notes(db, question, own=True)
+        notes = _as_matching_notes(own_notes[:_MAX_NOTES])
         takes_notes = owner != view.me and owner in view.neighbours
-        if (referral := referral_in(record)) is not None:
-            other_side = read_other_side(db, view, record, record.id)
-            problem = other_side.problem if other_side else ""
-            return Passing(
-                asker=referral.asker,
-                readers=referral.readers,
-                notes=notes,
-                takes_notes=takes_notes and relays and not problem,
-                problem=problem,
-            )
-        referrals_by_audience = self._own_referrals(db, record.item_id)
-        best_notes = dict[AuthorId, Record]()
-        for note in find_notes(own=False):
-            if len(best_notes) < _MAX_SUGGESTED_PEOPLE and not any(
-                note.author in view.readers(audience) for audience in referrals_by_audience
-            ):
-                best_notes.setdefault(note.author, note)
+        referral = referral_in(record)
+        if referral is None:
+            passing = self._describe_forwarding(db, view, question, owner)
+            return replace(passing, notes=notes, takes_notes=takes_notes)
+        other_side = read_other_side(db, view, record, record.id)
+        problem = other_side.problem if other_side else ""
         return Passing(
-            may_pass_on(record, owner),
-            as_contributors(best_notes),
-            as_contributors(map(only_member, referrals_by_audience)),
-            because=_as_matching_notes(best_notes.values()),
+            asker=referral.asker,
+            readers=referral.readers,
             notes=notes,
-            takes_notes=takes_notes,
-            to_teams=relays,
-            passed_to_teams=tuple(
-                audience_label(view, audience) for audience in referrals_by_audience if name_in(audience)
-            ),
-            disclosure=self._disclosure_notice(owner) if may_pass_on(record, owner) else "",
+            takes_notes=takes_notes and body_of(record).relays and not problem,
+            problem=problem,
+        )
+
+    async def share(self, ref: str, request: ShareRequest) -> Remark:
+        """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
+        store = self._env.store
+        view = self._publisher.people
+        stored, state = await store.read(lambda db: find_with_state(db, ref))
+        record = stored.record
+        is_others_question = record.kind == "question" and state.owner != view.me
+        should_pass_on = request.onward or (is_others_question and record.audience)
+        if not should_pass_on:
+            return await self._remarks.share(ref, request)
+        if not is_others_question or not stored.head:
+            raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
+        _check_may_pass_on(record, state.owner)
+        audience = _find_allowed_audience(view, record, state.owner, request.audience)
+        referrals_by_audience = await store.read(lambda db: self._own_referrals(db, record.item_id))
+        if audience in referrals_by_audience:
+            referral = referrals_by_audience[audience]
+            await self._check_not_trashed(referral)
+            return self._remarks.build_reply(referral, stored, unchanged=True)
+        if len(referrals_by_audience) >= MAX_RECIPIENTS:
+            message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
+            raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
+        return await self._publish_referral(view, stored, state, audience, request.note)
+
+    def _describe_forwarding(
+        self, db: sqlite3.Connection, view: PeopleView, question: StoredRecord, owner: AuthorId | None
+    ) -> Passing:
+        """Describe to whom the user has forwarded a question, and who else may know the answer."""
+        record = question.record
+        audiences = list(self._own_referrals(db, record.item_id))
+        notes_by_expert: dict[AuthorId, Record] = {}
+        if owner != view.me:
+            notes = self._expert_search.find_answering_notes(db, question, own=False)
+            notes_by_expert = _choose_experts(view, notes, audiences)
+        is_allowed = may_pass_on(record, owner)
+        teams = [audience for audience in audiences if name_in(audience)]
+        return Passing(
+            is_allowed,
+            _as_contributors(view, notes_by_expert),
+            _as_contributors(view, (only_member(audience) for audience in audiences)),
+            because=_as_matching_notes(notes_by_expert.values()),
+            to_teams=body_of(record).relays,
+            passed_to_teams=tuple(audience_label(view, team) for team in teams),
+            disclosure=self._disclosure_notice(owner) if is_allowed else "",
         )
 
     def _disclosure_notice(self, asker: AuthorId | None) -> str:
@@ -133,69 +163,39 @@ class Referrals:
             return ""
         return f"{view.name(asker)[0]} is told when you pass it on, but not to whom"
 
-    async def share(self, ref: str, request: ShareRequest) -> Remark:
-        """Share an item. Another person's question is passed on instead, if it is sealed or the user asks."""
-        store = self._env.store
-        view = self._publisher.people
-        stored, state = await store.read(lambda db: find_with_state(db, ref))
-        record = stored.record
-        owner = state.owner
-        is_others_question = record.kind == "question" and owner != view.me
-        if not (request.onward or (is_others_question and record.audience)):
-            return await self._remarks.share(ref, request)
-        if not is_others_question or not stored.head:
-            raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
-        if referral_in(record):
-            message = "this question was passed on to you, and pkn passes a question on only once"
-            raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
-        if not may_pass_on(record, owner):
-            message = "the person who asks has not allowed you to pass this question on"
-            raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
-        audience = find_audience(view, request.audience)
-        person = only_member(audience)
-        is_team = audience in view.circles and audience != record.audience
-        if not (is_team or (person and person != owner and view.search_distances.get(person) == 1)):
-            message = f"a question cannot be passed on to {request.audience!r}"
-            raise DomainError(ErrorCode.CONFLICT, message, "name one other friend, colleague or team")
-        if is_team and not body_of(record).relays:
-            message = "the person who asks has not allowed passing this question on to a team"
-            raise DomainError(ErrorCode.CONFLICT, message, "name one of its members")
-        referrals_by_audience = await store.read(lambda db: self._own_referrals(db, record.item_id))
-        if audience in referrals_by_audience:
-            if (
-                referral := await store.read(lambda db: state_of(db, referrals_by_audience[audience].item_id))
-            ).is_trashed:
-                step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(referral.item)})
-                raise DomainError(
-                    ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step
-                )
-            return self._remarks.build_reply(referrals_by_audience[audience], stored, unchanged=True)
-        if len(referrals_by_audience) >= MAX_RECIPIENTS:
-            message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
-            raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
+    async def _check_not_trashed(self, referral: Record) -> None:
+        state = await self._env.store.read(lambda db: state_of(db, referral.item_id))
+        if state.is_trashed:
+            step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(state.item)})
+            raise DomainError(ErrorCode.CONFLICT, "you have passed it on there, and it is in the trash", step)
+
+    async def _publish_referral(
+        self, view: PeopleView, question: StoredRecord, state: ItemState, audience: str, note: str
+    ) -> Remark:
+        """Commit a referral for `audience`, together with the status that binds it to the question."""
+        record = question.record
+        asker = state.owner
         if body_of(record).payload is not None:
-            await self._contents.require(stored, _FETCH_TIMEOUT_SECONDS)
-        draft = await asyncio.to_thread(self._draft_referral, stored, audience, request.note)
-        [signed_draft] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
-        disclosure = self._disclosure_notice(owner)
-        readers = circle_of_one(owner) if owner and disclosure else PRIVATE
-        report = ReportDuty(
-            Side(record.item_id, record), REFERRED, readers, (signed_draft.record.id, record.id)
-        )
-        await self._publisher.commit([signed_draft, report_draft(report)])
-        remark = self._remarks.build_reply(signed_draft.record, stored)
-        notices = (
-            [f"{view.name(owner)[0]} sees that you passed it on, but not to whom"]
-            if owner and disclosure
-            else []
-        )
-        return replace(remark, warnings=(*notices, *remark.warnings))
+            await self._contents.require(question, _FETCH_TIMEOUT_SECONDS)
+        draft = await asyncio.to_thread(self._draft_referral, question, audience, note)
+        [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
+        informed_asker = asker if self._disclosure_notice(asker) else None
+        readers = circle_of_one(informed_asker) if informed_asker else PRIVATE
+        report = ReportDuty(Side(record.item_id, record), REFERRED, readers, (referral.record.id, record.id))
+        await self._publisher.commit([referral, report_draft(report)])
+        remark = self._remarks.build_reply(referral.record, question)
+        if not informed_asker:
+            return remark
+        notice = f"{view.name(informed_asker)[0]} sees that you passed it on, but not to whom"
+        return replace(remark, warnings=(notice, *remark.warnings))
 
     def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:
+        """Draft a new question that quotes `question` and adds the user's note. This call blocks."""
         store = self._env.store
         record = question.record
-        item = body_of(question.record)
-        note = note and validate_text(without_petnames(self._publisher.people, note), "note")
+        item = body_of(record)
+        if note:
+            note = validate_text(without_petnames(self._publisher.people, note), "note")
         check_no_secret(note, audience)
         text = store.read_blocking(
             lambda db: read_text(db, store.files, question, max_bytes=MAX_SHOWN_TEXT_BYTES)
@@ -203,11 +203,8 @@ class Referrals:
         quoted = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)
         parsed = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
-        return UnsignedVersion(
-            replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang),
-            audience,
-            is_by_others=True,
-        ).with_fields(
+        content = replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang)
+        return UnsignedVersion(content, audience, is_by_others=True).with_fields(
             links=(record.item_id,),
             derived_from=record.id,
             referral=Referral(asker, audience_kind_of(record.audience)),
@@ -218,14 +215,55 @@ class Referrals:
         """Map each audience to which the user has forwarded a question to that referral's record."""
         me = self._env.keys.author
         side = read_side(db, question)
-        referrals = (
-            passage.side for passage in read_referrals(db, side, me) if find_binding(side, passage, me)
-        )
-        return {
-            referral.audience or "": referral.version
-            for referral in referrals
-            if referral.version and not referral.has_ended
-        }
+        referrals: dict[str, Record] = {}
+        for candidate in read_referrals(db, side, me):
+            referral = candidate.side
+            if find_binding(side, candidate, me) and referral.version and not referral.has_ended:
+                referrals[referral.audience or ""] = referral.version
+        return referrals
+
+
+def _check_may_pass_on(question: Record, asker: AuthorId | None) -> None:
+    """Raise DomainError if the question is itself a referral, or its asker has not consented."""
+    if referral_in(question):
+        message = "this question was passed on to you, and pkn passes a question on only once"
+        raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
+    if not may_pass_on(question, asker):
+        message = "the person who asks has not allowed you to pass this question on"
+        raise DomainError(ErrorCode.CONFLICT, message, "ask your friend in your own words")
+
+
+def _find_allowed_audience(view: PeopleView, question: Record, asker: AuthorId | None, name: str) -> str:
+    """Find the audience that the user named. Raises DomainError if the question may not go there."""
+    audience = find_audience(view, name)
+    person = only_member(audience)
+    is_other_team = audience in view.circles and audience != question.audience
+    is_other_contact = person and person != asker and view.search_distances.get(person) == 1
+    if not (is_other_team or is_other_contact):
+        message = f"a question cannot be passed on to {name!r}"
+        raise DomainError(ErrorCode.CONFLICT, message, "name one other friend, colleague or team")
+    if is_other_team and not body_of(question).relays:
+        message = "the person who asks has not allowed passing this question on to a team"
+        raise DomainError(ErrorCode.CONFLICT, message, "name one of its members")
+    return audience
+
+
+def _choose_experts(
+    view: PeopleView, notes: Iterable[Record], asked_audiences: Collection[str]
+) -> dict[AuthorId, Record]:
+    """Map the first authors of `notes` who have not been asked yet to their first note."""
+    notes_by_expert: dict[AuthorId, Record] = {}
+    for note in notes:
+        if len(notes_by_expert) >= _MAX_SUGGESTED_PEOPLE:
+            break
+        was_asked = any(note.author in view.readers(audience) for audience in asked_audiences)
+        if not was_asked:
+            notes_by_expert.setdefault(note.author, note)
+    return notes_by_expert
+
+
+def _as_contributors(view: PeopleView, people: Iterable[AuthorId | None]) -> tuple[Contributor, ...]:
+    return tuple(Contributor(*identify_person(view, person), own=False) for person in people if person)
 
 
 def _as_matching_notes(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:

@@ -1,9 +1,13 @@
-"""Preparation of an enclosure's text: a note or section, without any trace of its writer's other notes."""
+"""Preparation of an enclosure's text: a note or section, without any trace of its writer's other notes.
+
+`snapshot_markdown` cuts the text out of a note. `rewrite_local_links` and `without_file_names` then remove
+the links and names that point into the writer's library.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from pathlib import PurePosixPath
 from typing import NamedTuple
@@ -44,63 +48,31 @@ class LocalLink(NamedTuple):
     is_embedded: bool
 
 
+class _Edit(NamedTuple):
+    """The replacement of `text[begin:end]`."""
+
+    begin: int
+    end: int
+    replacement: str = ""
+
+
 def snapshot_markdown(text: str, media_type: str, title: str, section: str | None) -> str:
     """Return a note or one section as Markdown, without hidden comments, front matter and lines of tags."""
     text = without_comments(text, media_type).replace("\r\n", "\n")
     if media_type == MARKDOWN:
         front = read_front_matter(text)
         text = front.body[front.content_start :]
-        text = _apply_edits(text, [(*line.span(), "") for line in _TAG_LINE.finditer(without_code(text))])
-    text = (_extract_section(text, section) if section else text).strip("\n")
+        tag_lines = _TAG_LINE.finditer(without_code(text))
+        text = _apply_edits(text, [_Edit(line.start(), line.end()) for line in tag_lines])
+    if section:
+        text = _extract_section(text, section)
+    text = text.strip("\n")
     if media_type != MARKDOWN:
         fence = max(re.findall("``+", text), key=len, default="``") + "`"
         text = f"{fence}\n{text}\n{fence}"
-    return text if section or title_heading(text) else f"# {title}\n\n{text}"
-
-
-def _extract_section(text: str, search_text: str) -> str:
-    """Return the section that has `search_text` in its heading, or else in its text.
-
-    Raises DomainError unless exactly one section matches.
-    """
-    needle = _normalise(search_text)
-    headings = list(_HEADING.finditer(without_code(text)))
-    levels = {
-        heading.start(): len(heading[1]) if heading[1] else 1 + heading[2].startswith("-")
-        for heading in headings
-    }
-    titles = {
-        heading.start(): _normalise(_heading_text(text[slice(*heading.span())])) for heading in headings
-    }
-    matching_starts = [start for start in titles if titles[start] == needle] or [
-        start for start in titles if needle in titles[start]
-    ]
-    spans = [
-        (start, next((end for end in levels if end > start and levels[end] <= levels[start]), len(text)))
-        for start in matching_starts[:2]
-    ]
-    # Where a text has only its title, a paragraph counts as a section.
-    starts = levels if len(levels) > 1 else [gap.end() for gap in re.finditer(r"\n\s*\n", without_code(text))]
-    spans = spans or [
-        span for span in pairwise((0, *starts, len(text))) if needle in _normalise(text[slice(*span)])
-    ]
-    if len(spans) != 1:
-        problem = f"{'several sections have' if spans else 'no section has'} the words {search_text!r}"
-        raise DomainError(ErrorCode.CONFLICT, problem, "name a heading, or words that occur once")
-    part = text[slice(*spans[0])].strip("\n")
-    definitions = (
-        text[start:end].strip() for start, end, kind in find_non_prose(text) if kind is StretchKind.DEFINITION
-    )
-    used_definitions = (
-        line for line in definitions if line not in part and line.partition("]")[0] + "]" in part
-    )
-    return "\n\n".join((part, *used_definitions))
-
-
-def _heading_text(heading: str) -> str:
-    """Return a heading's text without its Markdown marks. A "#" that ends a word, as in "C#", stays."""
-    words = heading.partition("\n")[0].split()
-    return " ".join(word for word in words if word.strip("#"))
+    if section or title_heading(text):
+        return text
+    return f"# {title}\n\n{text}"
 
 
 def find_local_links(text: str) -> list[LocalLink]:
@@ -111,52 +83,24 @@ def find_local_links(text: str) -> list[LocalLink]:
     links = [link for link in find_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
     openings = _match_brackets(text) if links else {}
     picture_labels = {label.casefold() for labels in _PICTURE_LABELS.findall(text) for label in labels}
-
-    def describe(link: FoundLink) -> LocalLink:
-        if link.form is LinkForm.INLINE and not text.startswith("](", link.link_start):
-            label = text[link.link_start : link.begin].partition("[")[2].partition("]")[0]
-            return LocalLink(link, link.link_start, label.casefold() in picture_labels)
-        start = (
-            openings.get(link.link_start, link.link_start)
-            if link.form is LinkForm.INLINE
-            else link.link_start
-        )
-        return LocalLink(
-            link, start, text.endswith("!", 0, start) or text[start : start + 4].lower() == "<img"
-        )
-
-    return [describe(link) for link in links]
+    return [_describe_link(text, link, openings, picture_labels) for link in links]
 
 
 def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
     """Point each embedded link in `pictures` at its new id. Reduce all other local links to their labels."""
-    edits: list[tuple[int, int, str]] = []
+    edits: list[_Edit] = []
     for link, label_start, is_embedded in find_local_links(text):
-        address = f"pkn:{pictures[link.target]}" if link.target in pictures and is_embedded else ""
+        address = ""
+        if is_embedded and link.target in pictures:
+            address = f"pkn:{pictures[link.target]}"
         if link.form is LinkForm.WIKI:
-            label = text[link.begin : link.end].partition("|")[2]
-            replacement = (
-                f"![]({address})" if address else label if label.strip("0123456789x ") else OMITTED_LINK_TEXT
-            )
-            edits.append(
-                (link.link_start - text.endswith("!", 0, link.link_start), link.end + 2, replacement)
-            )
+            edits.append(_rewrite_wiki_link(text, link, address))
         elif link.form is LinkForm.ID and (fragment := _FRAGMENT.match(text, link.end)):
-            edits.append((link.begin, fragment.end(), OMITTED_LINK_TEXT))
+            edits.append(_Edit(link.begin, fragment.end(), OMITTED_LINK_TEXT))
         elif address or link.form is not LinkForm.INLINE:
-            edits.append((link.begin, link.end, address))
+            edits.append(_Edit(link.begin, link.end, address))
         else:
-            is_inline = text.startswith("](", link.link_start)
-            rest = (_LINK_END if is_inline else _REST_OF_LINE).match(text, link.end)
-            edits.append(
-                (
-                    link.link_start,
-                    rest.end() if rest else link.end,
-                    OMITTED_LINK_TEXT if label_start + 1 == link.link_start else "",
-                )
-            )
-            if label_start < link.link_start:
-                edits.append((label_start - text.endswith("!", 0, label_start), label_start + 1, ""))
+            edits += _reduce_to_label(text, link, label_start)
     return _apply_edits(text, edits)
 
 
@@ -164,17 +108,135 @@ def without_file_names(text: str, names: Iterable[str]) -> str:
     """Blank the descriptions and titles of pictures that only repeat a file's name, as editors write them."""
     name_keys = {_alphanumeric_key(part) for name in names for part in (name, PurePosixPath(name).stem)}
     prose = without_code(text, keep_html_code=True)
-    edits = [
-        (*match.span(match.lastgroup), "")
-        for pattern in _PICTURE_DESCRIPTIONS
-        for match in pattern.finditer(prose)
-        if match.lastgroup and _alphanumeric_key(text[slice(*match.span(match.lastgroup))]) in name_keys
-    ]
+    edits = []
+    for pattern in _PICTURE_DESCRIPTIONS:
+        for match in pattern.finditer(prose):
+            if not match.lastgroup:
+                continue
+            begin, end = match.span(match.lastgroup)
+            if _alphanumeric_key(text[begin:end]) in name_keys:
+                edits.append(_Edit(begin, end))
     return _apply_edits(text, edits)
 
 
+def _extract_section(text: str, search_text: str) -> str:
+    """Return the section that has `search_text` in its heading, or else in its text.
+
+    Raises DomainError unless exactly one section matches.
+    """
+    needle = _normalise(search_text)
+    headings = list(_HEADING.finditer(without_code(text)))
+    spans = _find_sections_by_title(text, headings, needle) or _find_sections_by_text(text, headings, needle)
+    if len(spans) != 1:
+        subject = "several sections have" if spans else "no section has"
+        problem = f"{subject} the words {search_text!r}"
+        raise DomainError(ErrorCode.CONFLICT, problem, "name a heading, or words that occur once")
+    [(start, end)] = spans
+    section = text[start:end].strip("\n")
+    return "\n\n".join((section, *_definitions_used_in(section, text)))
+
+
+def _find_sections_by_title(text: str, headings: list[re.Match[str]], needle: str) -> list[tuple[int, int]]:
+    """Find the sections whose title is `needle`, or else contains it. Stop at two, which is ambiguous."""
+    titles = {
+        heading: _normalise(_heading_text(text[heading.start() : heading.end()])) for heading in headings
+    }
+    matches = [heading for heading, title in titles.items() if title == needle]
+    if not matches:
+        matches = [heading for heading, title in titles.items() if needle in title]
+    return [(heading.start(), _section_end(text, heading, headings)) for heading in matches[:2]]
+
+
+def _find_sections_by_text(text: str, headings: list[re.Match[str]], needle: str) -> list[tuple[int, int]]:
+    if len(headings) > 1:
+        starts = [heading.start() for heading in headings]
+    else:
+        # Where a text has only its title, a paragraph counts as a section.
+        starts = [gap.end() for gap in re.finditer(r"\n\s*\n", without_code(text))]
+    spans = pairwise((0, *starts, len(text)))
+    return [(start, end) for start, end in spans if needle in _normalise(text[start:end])]
+
+
+def _section_end(text: str, heading: re.Match[str], headings: list[re.Match[str]]) -> int:
+    """Return the position of the next heading of the same or a higher rank, or the end of the text."""
+    level = _heading_level(heading)
+    for other in headings:
+        if other.start() > heading.start() and _heading_level(other) <= level:
+            return other.start()
+    return len(text)
+
+
+def _heading_level(heading: re.Match[str]) -> int:
+    hashes, underline = heading.groups()
+    if hashes:
+        return len(hashes)
+    return 2 if underline.startswith("-") else 1
+
+
+def _heading_text(heading: str) -> str:
+    """Return a heading's text without its Markdown marks. A "#" that ends a word, as in "C#", stays."""
+    words = heading.partition("\n")[0].split()
+    return " ".join(word for word in words if word.strip("#"))
+
+
+def _definitions_used_in(section: str, text: str) -> Iterator[str]:
+    """Yield the definitions that a section refers to, and that stand elsewhere in `text`."""
+    for start, end, kind in find_non_prose(text):
+        if kind is not StretchKind.DEFINITION:
+            continue
+        definition = text[start:end].strip()
+        label = definition.partition("]")[0] + "]"
+        if definition not in section and label in section:
+            yield definition
+
+
+def _describe_link(
+    text: str, link: FoundLink, openings: Mapping[int, int], picture_labels: set[str]
+) -> LocalLink:
+    """Find where a link's label starts, and whether the link embeds a picture."""
+    start = link.link_start
+    if link.form is LinkForm.INLINE:
+        is_definition = not text.startswith("](", start)
+        if is_definition:
+            label = text[start : link.begin].partition("[")[2].partition("]")[0]
+            return LocalLink(link, start, is_embedded=label.casefold() in picture_labels)
+        start = openings.get(start, start)
+    is_embedded = text.endswith("!", 0, start) or text[start : start + 4].lower() == "<img"
+    return LocalLink(link, start, is_embedded)
+
+
+def _rewrite_wiki_link(text: str, link: FoundLink, picture_address: str) -> _Edit:
+    """Replace `[[target|label]]` with a picture or its label. A size such as "300x200" is no label."""
+    label = text[link.begin : link.end].partition("|")[2]
+    if picture_address:
+        replacement = f"![]({picture_address})"
+    elif label.strip("0123456789x "):
+        replacement = label
+    else:
+        replacement = OMITTED_LINK_TEXT
+    return _Edit(_include_picture_mark(text, link.link_start), link.end + len("]]"), replacement)
+
+
+def _reduce_to_label(text: str, link: FoundLink, label_start: int) -> list[_Edit]:
+    """Reduce `[label](target)` to its label, or remove the definition `[label]: target`."""
+    is_inline = text.startswith("](", link.link_start)
+    rest_pattern = _LINK_END if is_inline else _REST_OF_LINE
+    rest = rest_pattern.match(text, link.end)
+    end = rest.end() if rest else link.end
+    is_label_empty = label_start + 1 == link.link_start
+    edits = [_Edit(link.link_start, end, OMITTED_LINK_TEXT if is_label_empty else "")]
+    if label_start < link.link_start:
+        edits.append(_Edit(_include_picture_mark(text, label_start), label_start + 1))
+    return edits
+
+
+def _include_picture_mark(text: str, start: int) -> int:
+    """Move a link's start back to the "!" that precedes it, if there is one."""
+    return start - 1 if text.endswith("!", 0, start) else start
+
+
 def _alphanumeric_key(name: str) -> str:
-    return "".join(filter(str.isalnum, name)).casefold()
+    return "".join(char for char in name if char.isalnum()).casefold()
 
 
 def _match_brackets(text: str) -> dict[int, int]:
@@ -184,20 +246,26 @@ def _match_brackets(text: str) -> dict[int, int]:
     for bracket in _BRACKET.finditer(text):
         if bracket[0] == "[":
             unclosed.append(bracket.start())
-        elif unclosed and bracket.start() - (opening := unclosed.pop()) < _MAX_LABEL_CHARS:
-            pairs[bracket.start()] = opening
+        elif unclosed:
+            opening = unclosed.pop()
+            if bracket.start() - opening < _MAX_LABEL_CHARS:
+                pairs[bracket.start()] = opening
     return pairs
 
 
-def _apply_edits(text: str, edits: list[tuple[int, int, str]]) -> str:
-    """Apply (begin, end, replacement) edits to a text, without forming new links."""
+def _apply_edits(text: str, edits: list[_Edit]) -> str:
+    """Apply edits to a text, without forming new links. An edit that overlaps an earlier one only deletes."""
     parts = []
     position = 0
     for begin, end, replacement in sorted(edits):
-        parts += [text[position:begin], replacement] if begin >= position else []
+        if begin >= position:
+            parts += [text[position:begin], replacement]
         position = max(position, end)
+    parts.append(text[position:])
     joined: list[str] = []
-    for part in filter(None, (*parts, text[position:])):
+    for part in parts:
+        if not part:
+            continue
         # "[1]" and "(link left out)" would form a new link.
         if joined and joined[-1].endswith("]") and part.startswith("("):
             joined.append(" ")
