@@ -271,7 +271,7 @@ def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
     anna, _, bea, _ = chain
     item, erasures = publish(bea), list[object]()
     opened(anna)
-    monkeypatch.setattr("pknd.finding.copies.records.schedule_erasure", erasures.append)
+    monkeypatch.setattr("pknd.finding.copies.storing.schedule_erasure", erasures.append)
     for line in "Rinse.", "Dry.":
         do(bea, "edit", item, "--append", line)
         assert line in anna.pkn("show", item)["text"]

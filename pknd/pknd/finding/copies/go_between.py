@@ -6,7 +6,6 @@ import sqlite3
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from functools import partial
-from itertools import accumulate
 
 from cachetools import LRUCache
 
@@ -15,8 +14,8 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pknd.base.errors import DomainError
-from pknd.finding.copies.records import author_blocks, item_records, state_records
 from pknd.finding.copies.service import CONTENT_TIMEOUT_SECONDS, MAX_RELAYED_BYTES, Copies
+from pknd.finding.copies.serving import author_blocks, count_fitting, item_records, state_records
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.links.tables import comment_targets
 from pknd.network.channel.budgets import TokenBucket
@@ -84,23 +83,26 @@ class GoBetween:
         """
         if blocks and self._would_reveal_lead(db, asker, decode_stored(blocks[-1])):
             return []
-        view = self._people.view
+        is_neighbour = asker in self._people.view.neighbours
         stored = get_record(db, cid) if blocks else None
         if stored and (stored.record.is_item or stored.record.kind == "comment"):
-            copy = copy_of(db, stored.record.item_id)
-            is_withheld = (
-                copy and copy.covers(stored.record) and (copy.lapsed or asker not in view.neighbours)
-            )
-            if is_withheld and not is_shared(db, stored.record.item_id, in_public=True):
+            if _is_withheld_copy(db, stored.record, is_for_neighbour=is_neighbour):
                 blocks = []
-            elif with_devices and asker in view.neighbours:
+            elif with_devices and is_neighbour:
                 return [*author_blocks(db, stored.record.author, with_profile=True), *blocks]
-        if not blocks and asker in view.neighbours and (hit := self.forwarded_hits.get(cid)):
-            author_info = [record.block for record in hit.author_records] or author_blocks(
-                db, hit.record.author, with_profile=True
-            )
-            return [*author_info, hit.record.block]
+        if not blocks and is_neighbour:
+            return self._forwarded_hit_blocks(db, cid)
         return blocks
+
+    def _forwarded_hit_blocks(self, db: sqlite3.Connection, cid: Cid) -> list[bytes]:
+        """List the blocks of a forwarded search hit, its author's first. Return [] if `cid` names no hit."""
+        hit = self.forwarded_hits.get(cid)
+        if not hit:
+            return []
+        blocks = [record.block for record in hit.author_records]
+        if not blocks:
+            blocks = author_blocks(db, hit.record.author, with_profile=True)
+        return [*blocks, hit.record.block]
 
     def _would_reveal_lead(self, db: sqlite3.Connection, asker: AuthorId, record: Record) -> bool:
         """Tell whether sending a record would reveal to a stranger whom the user's partners know."""
@@ -115,52 +117,52 @@ class GoBetween:
         """Answer a relayed request, first fetching the item's state or content if the asker may have that."""
         read = self._env.store.read
         next_hop = replace(through, steps=through.steps - 1)
-        refusal = (
-            "stranger"
-            if asker not in self._people.view.neighbours
-            else ""
-            if self._admit_request(asker)
-            else "limit"
-        )
-        if not refusal and (hit := self.forwarded_hits.get(cid)):
-            await self._copies.store_hit(hit)
+        refusal = self._admit_request(asker)
+        if not refusal:
+            hit = self.forwarded_hits.get(cid)
+            if hit:
+                await self._copies.store_hit(hit)
         if through.content:
-            stored = await read(
-                lambda db: (
-                    get_record(db, cid)
-                    if cid
-                    in {
-                        record.id
-                        for record in self._records_for_asker(db, asker, through.item, full_state=True)
-                    }
-                    else None
-                )
-            )
-            return m.Records(
-                (),
-                lacks=refusal
-                or (await self._fetch_content_for(asker, stored, next_hop) if stored else "away"),
-            )
+            version = await read(lambda db: self._find_version_for_asker(db, asker, through.item, cid))
+            if refusal:
+                lacks = refusal
+            elif version:
+                lacks = await self._fetch_content_for(asker, version, next_hop)
+            else:
+                lacks = "away"
+            return m.Records((), lacks=lacks)
         if not refusal:
             await self._copies.refresh_copy(through.item, next_hop.steps, asker)
         return await read(lambda db: self._build_reply(db, asker, cid, through))
 
-    def _admit_request(self, asker: AuthorId) -> bool:
-        """Count a request against the asker's hourly limit, and tell whether it is allowed."""
+    def _admit_request(self, asker: AuthorId) -> str:
+        """Count a request against the asker's hourly limit. Return the reason for refusing it, or ""."""
+        if asker not in self._people.view.neighbours:
+            return "stranger"
         now = self._env.monotonic()
-        return self._rate_limits.setdefault(
-            asker, TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
-        ).try_consume(1, now)
+        full_bucket = TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
+        bucket = self._rate_limits.setdefault(asker, full_bucket)
+        if not bucket.try_consume(1, now):
+            return "limit"
+        return ""
+
+    def _find_version_for_asker(
+        self, db: sqlite3.Connection, asker: AuthorId, item: Cid, cid: Cid
+    ) -> StoredRecord | None:
+        """Return the record `cid` if it is among the records of `item` that `asker` may receive."""
+        allowed_ids = {record.id for record in self._records_for_asker(db, asker, item, full_state=True)}
+        if cid not in allowed_ids:
+            return None
+        return get_record(db, cid)
 
     async def _fetch_content_for(self, asker: AuthorId, version: StoredRecord, next_hop: m.Through) -> str:
         """Fetch a version's content for a peer. Return the reply's `lacks`, which is "nothing" on success."""
         payload = body_of(version.record).payload if version.record.is_item else None
         if payload is None or await self._env.store.read(lambda db: is_complete(db, version.rowid)):
             return "nothing"
-        read_stored_bytes = partial(self._env.store.read, lambda db: sum_record_bytes(db, version.rowid))
-        if payload.size > MAX_RELAYED_BYTES or not self._charge_bytes(
-            asker, max(0, payload.size - await read_stored_bytes())
-        ):
+        if payload.size > MAX_RELAYED_BYTES:
+            return "limit"
+        if not self._charge_bytes(asker, await self._count_missing_bytes(version, payload.size)):
             return "limit"
         reply = await self._copies.request_content(version.record, next_hop.steps, asker)
         started_at = self._env.monotonic()
@@ -173,18 +175,26 @@ class GoBetween:
             lacks = "room"
         if self._env.monotonic() - started_at >= timeout_s:
             return "slow"
-        self._charge_bytes(asker, min(0, await read_stored_bytes() - payload.size))
+        # Refund the bytes that were charged but have not arrived.
+        missing_bytes = await self._count_missing_bytes(version, payload.size)
+        self._charge_bytes(asker, -missing_bytes)
         return lacks
+
+    async def _count_missing_bytes(self, version: StoredRecord, size: int) -> int:
+        stored_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, version.rowid))
+        return max(0, size - stored_bytes)
 
     def _records_for_asker(
         self, db: sqlite3.Connection, asker: AuthorId, item: Cid, *, full_state: bool = False
     ) -> list[Record]:
         """List the records of a public item that `asker` may receive."""
         view = self._people.view
-        if asker not in view.neighbours and copy_of(db, item) and not is_shared(db, item, in_public=True):
+        is_neighbour = asker in view.neighbours
+        if not is_neighbour and copy_of(db, item) and not is_shared(db, item, in_public=True):
             return []
-        authors = view.neighbours if asker in view.neighbours else view.trust_network
-        if (current := current_version(db, item)) and current.record.author in view.leads:
+        authors = view.neighbours if is_neighbour else view.trust_network
+        current = current_version(db, item)
+        if current and current.record.author in view.leads:
             authors |= {current.record.author}
         records = item_records(db, item, authors)
         if full_state and records and records[0].is_item:
@@ -197,35 +207,59 @@ class GoBetween:
     ) -> m.Records:
         """Build a reply with an item and the items that it links to, as many as fit into one message."""
         item = through.item
-        if not (records := self._records_for_asker(db, asker, item, full_state=through.whole)):
+        records = self._records_for_asker(db, asker, item, full_state=through.whole)
+        if not records:
             return m.Records((), (cid,))
-        links = list[Cid]()
-        heads = {records[0].id, *state_of(db, item).heads}
-        for record in records:
-            if record.id in heads:
-                links += linked_ids(db, record)
-            elif (
-                isinstance(record.body, Comment)
-                and "[[" in record.body.text
-                and len(links) < _MAX_LINKED_ITEMS
-            ):
-                links += comment_targets(db, records[0], record.author, record.body.text)[0].values()
-        linked_items = [other for other in dict.fromkeys(links) if other != item]
-        linked_records = [
-            record
-            for other in linked_items[:_MAX_LINKED_ITEMS]
-            for record in self._records_for_asker(db, asker, other)
-        ]
-        blocks = list[bytes]()
-        authors = set[AuthorId]()
-        for record in records + sorted(linked_records, key=lambda record: record.kind != "file"):
-            if record.author not in authors:
-                authors.add(record.author)
-                blocks += author_blocks(db, record.author, with_profile=asker in self._people.view.neighbours)
-            blocks.append(record.block)
-        fitting_count = sum(
-            size <= m.MAX_RECORD_BYTES for size in accumulate(map(len, blocks[:_MAX_REPLY_BLOCKS]))
-        )
+        linked_records: list[Record] = []
+        for linked_item in _find_linked_items(db, item, records):
+            linked_records += self._records_for_asker(db, asker, linked_item)
+        # Files come first, since the end of the reply may be cut off.
+        linked_records.sort(key=lambda record: record.kind != "file")
+        blocks = self._blocks_with_authors(db, asker, records + linked_records)[:_MAX_REPLY_BLOCKS]
+        fitting_count = count_fitting(blocks, m.MAX_RECORD_BYTES)
         copy = copy_of(db, item)
         age_ms = max(0, self._env.now() - copy.confirmed) if copy else 0
         return m.Records(tuple(blocks[:fitting_count]), age_ms=age_ms, whole=through.whole)
+
+    def _blocks_with_authors(
+        self, db: sqlite3.Connection, asker: AuthorId, records: list[Record]
+    ) -> list[bytes]:
+        """List the blocks of `records`, with each author's devices before that author's first record."""
+        blocks: list[bytes] = []
+        seen_authors: set[AuthorId] = set()
+        for record in records:
+            if record.author not in seen_authors:
+                seen_authors.add(record.author)
+                is_neighbour = asker in self._people.view.neighbours
+                blocks += author_blocks(db, record.author, with_profile=is_neighbour)
+            blocks.append(record.block)
+        return blocks
+
+
+def _is_withheld_copy(db: sqlite3.Connection, record: Record, *, is_for_neighbour: bool) -> bool:
+    """Tell whether a record belongs to a cached copy that the asker may not receive.
+
+    Only neighbours get a copy, and only until it lapses, unless the item was shared in public.
+    """
+    copy = copy_of(db, record.item_id)
+    if not copy or not copy.covers(record):
+        return False
+    if is_for_neighbour and not copy.lapsed:
+        return False
+    return not is_shared(db, record.item_id, in_public=True)
+
+
+def _find_linked_items(db: sqlite3.Connection, item: Cid, records: list[Record]) -> list[Cid]:
+    """List the other items that an item's heads and comments link to. `records` starts with its version."""
+    main_version = records[0]
+    heads = {main_version.id, *state_of(db, item).heads}
+    links: list[Cid] = []
+    for record in records:
+        body = record.body
+        if record.id in heads:
+            links += linked_ids(db, record)
+        elif isinstance(body, Comment) and "[[" in body.text and len(links) < _MAX_LINKED_ITEMS:
+            targets = comment_targets(db, main_version, record.author, body.text)[0]
+            links += targets.values()
+    linked_items = [other for other in dict.fromkeys(links) if other != item]
+    return linked_items[:_MAX_LINKED_ITEMS]

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import product
+from typing import NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
 
 from cachetools import TTLCache
@@ -18,10 +19,10 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.references import split_version, without_address
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid, did_key, is_record_cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key, is_record_cid
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.finding.copies.records import (
+from pknd.finding.copies.storing import (
     CopySource,
     copy_for_lead_item,
     is_worth_storing,
@@ -50,17 +51,20 @@ from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.references import short_key
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import get_wire_record, stored_versions
+from pknd.storage.store.records.lookup import StoredRecord, get_wire_record, stored_versions
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
 
 MAX_RELAYED_BYTES = 32 * 1024 * 1024
 """Size of the largest content that a go-between fetches for a peer."""
-CONTENT_TIMEOUT_SECONDS, _RECORD_TIMEOUT_SECONDS = 20.0, 1.0
-"""Timeouts for each hop of a relayed request."""
+CONTENT_TIMEOUT_SECONDS = 20.0
+"""Timeout for each hop of a relayed request for content."""
+_RECORD_TIMEOUT_SECONDS = 1.0
+"""Timeout for each hop of a relayed request for records."""
 _UNRESPONSIVE_SECONDS = 45.0
 """Time for which a peer that did not answer is skipped. By then pings have ended a dead connection."""
 _MAX_CONCURRENT_REQUESTS = 2
@@ -69,8 +73,11 @@ _REFRESH_SECONDS = 3600.0
 _MAX_COPIES_PER_ROUND = 50
 _MAX_ASKED_PEERS = 3
 """Number of peers that are asked for one item, one after another."""
-_MAX_LINKS_PER_READ, _MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS = 16, 4096, 600.0
-"""Limits on fetching the missing link targets of an item that is read. A dead link is not retried sooner."""
+_MAX_LINKS_PER_READ = 16
+"""Limit on the missing link targets that are fetched when an item is read."""
+_MAX_REMEMBERED_LINKS = 4096
+_LINK_RETRY_SECONDS = 600.0
+"""Time before a dead link is tried again."""
 _FAILURE_MESSAGES = {
     "away": "{} could not get it, since no computer that has it is connected there",
     "limit": "{} passes on no more contents today",
@@ -78,6 +85,44 @@ _FAILURE_MESSAGES = {
     "slow": "{} is still fetching it",
     "stranger": "{} fetches contents only for friends and, from pkn 0.7 on, colleagues",
 }
+_OLD_PEER_MESSAGE = "{} does not have it, and needs a newer pkn to fetch it"
+
+
+class _IdRange(NamedTuple):
+    """The ids that a reference may mean. Both ends are equal for a whole id."""
+
+    low: bytes
+    high: bytes
+
+    def includes(self, cid: Cid) -> bool:
+        return self.low <= cid <= self.high
+
+
+class _Opening(NamedTuple):
+    """A request to open the item `ref`, with the options of `Copies.open_item`."""
+
+    ref: str
+    ids: _IdRange
+    is_hit: bool
+    is_read: bool
+    is_download: bool
+    is_local: bool
+
+
+class _OpeningPlan(NamedTuple):
+    """The item's copy, the fetch that brings it up to date, and the fetches of its missing link targets."""
+
+    copy: Copy | None
+    update: FetchPlan | None
+    links: list[FetchPlan]
+
+
+class _RequestSlots:
+    """The limits on one connection's concurrent requests."""
+
+    def __init__(self) -> None:
+        self.for_records = asyncio.Semaphore(_MAX_CONCURRENT_REQUESTS)
+        self.for_contents = asyncio.Semaphore(_MAX_CONCURRENT_REQUESTS)
 
 
 class Copies:
@@ -95,7 +140,7 @@ class Copies:
         self._people = people
         self._network = network
         self._sync = sync
-        self._request_slots: WeakKeyDictionary[Connection, list[asyncio.Semaphore]] = WeakKeyDictionary()
+        self._request_slots: WeakKeyDictionary[Connection, _RequestSlots] = WeakKeyDictionary()
         self._fetcher = fetcher
         self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
         self._requested_links = TTLCache[Cid, bool](_MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS, env.monotonic)
@@ -109,62 +154,31 @@ class Copies:
         With `is_read`, also bring it up to date and fetch the missing items that it links to. With
         `is_local`, ask no peer.
         """
-        # The route itself tells the user what is wrong with the reference.
-        low = high = b""
-        with suppress(DomainError):
-            low, high = id_range(split_version(without_address(ref))[0])
+        ids = _ids_named_by(ref)
         view = self._people.view
-        hits = [
-            hit
-            for hit in self.recent_hits.values()
-            if low <= hit.record.id <= high or low <= hit.record.item_id <= high
-        ]
-        for hit in hits:
-            await self.store_hit(hit)
-            self.recent_hits.pop(hit.record.id, None)
-
-        def plan_fetches(db: sqlite3.Connection) -> tuple[Copy | None, FetchPlan | None, list[FetchPlan]]:
-            try:
-                record = find_item(db, ref).record
-            except DomainError as error:
-                is_id = error.code == ErrorCode.NO_SUCH_ITEM and low == high and is_record_cid(Cid(low))
-                return None, plan_link_target(db, Cid(low), view) if is_id and not is_local else None, []
-            # An update could delete the very version that a download names.
-            item = record.item_id
-            is_version = record.item is not None and low <= record.id <= high
-            needs_update = is_read or hits or (is_download and not is_version)
-            update = plan_update(db, item, view) if needs_update else None
-            copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
-            return copy, update, plan_missing_links(db, item, view) if is_read else []
-
-        copy, plan, links = await self._env.store.read(plan_fetches)
-        if copy and not copy.opened:
-            await self._env.store.write(partial(_record_copy_opened, copy=copy))
+        is_hit = await self._store_matching_hits(ids)
+        opening = _Opening(ref, ids, is_hit, is_read, is_download, is_local)
+        plan_opening = partial(self._plan_opening, opening=opening, view=view)
+        plan = await self._env.store.read(plan_opening)
+        if plan.copy and not plan.copy.opened:
+            await self._env.store.write(partial(_record_copy_opened, copy=plan.copy))
         if is_local:
             return
-        if plan:
-            await self._fetch_state(plan, is_opened=True)
-        if plan and is_read:
-            *_, links = await self._env.store.read(plan_fetches)
-        links = [
-            link
-            for link in links
-            if link.item not in self._requested_links and self._connections_to(link.people)
-        ]
-        self._requested_links.update((link.item, True) for link in links[:_MAX_LINKS_PER_READ])
-        await asyncio.gather(*map(self._fetch_state, links[:_MAX_LINKS_PER_READ]))
+        if plan.update:
+            await self._fetch_state(plan.update, is_opened=True)
+            if is_read:
+                # The new version may have other links.
+                plan = await self._env.store.read(plan_opening)
+        await self._fetch_link_targets(plan.links)
 
     async def store_author_name(self, typed_key: str) -> None:
         """Store the name of a search result's author, if the user types their key."""
         key = typed_key.removeprefix("did:key:")
         hits = {hit.record.author: hit for hit in self.recent_hits.values() if hit.author_records}
         for author, hit in hits.items():
-            if (
-                key.startswith(short_key(author))
-                and key in did_key(author)
-                and author not in self._people.view.names
-            ):
-                view = self._people.view
+            view = self._people.view
+            is_typed_author = key.startswith(short_key(author)) and key in did_key(author)
+            if is_typed_author and author not in view.names:
                 now = self._env.now()
                 await self._env.store.write(
                     partial(store_stranger_records, records=hit.author_records, view=view, now=now)
@@ -173,14 +187,16 @@ class Copies:
 
     async def store_hit(self, hit: HitSource) -> None:
         """Store the records of a search hit as a cached copy."""
-        source = CopySource(hit.supplier, hit.device, hit.time, hit.supplier in self._people.view.neighbours)
+        is_trusted = hit.supplier in self._people.view.neighbours
+        source = CopySource(hit.supplier, hit.device, hit.time, is_trusted)
         await self._store_records(hit.record.item_id, [*hit.author_records, hit.record], source)
 
     async def refresh_copy(
         self, item: Cid, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
     ) -> None:
         """Ask peers for the current state of a stored item, unless sync keeps it current."""
-        if plan := await self._env.store.read(partial(plan_update, item=item, view=self._people.view)):
+        plan = await self._env.store.read(partial(plan_update, item=item, view=self._people.view))
+        if plan:
             people = tuple(person for person in plan.people if person != asker)
             await self._fetch_state(plan._replace(people=people), steps)
 
@@ -196,7 +212,8 @@ class Copies:
     ) -> m.Records | None:
         """Ask the next peer towards a version's author to fetch its content. Return None if none answers."""
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
-        if (connection := self._choose_next_hop(record, copy, asker)) is None or steps < 1:
+        connection = self._choose_next_hop(record, copy, asker)
+        if connection is None or steps < 1:
             return None
         through = m.Through(record.item_id, steps, content=True)
         return await self._request_records(connection, record.id, through, steps * CONTENT_TIMEOUT_SECONDS)
@@ -210,8 +227,11 @@ class Copies:
         view = self._people.view
         payload = body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
-        if (connection := self._choose_next_hop(record, copy, None)) is None:
-            return f"it came through {view.peer_label(copy.supplier)}, who is not connected" if copy else ""
+        connection = self._choose_next_hop(record, copy, asker=None)
+        if connection is None:
+            if copy:
+                return f"it came through {view.peer_label(copy.supplier)}, who is not connected"
+            return ""
         if payload is None or record.author in (view.me, connection.peer.author):
             return ""
         name = view.peer_label(connection.peer.author)
@@ -222,9 +242,7 @@ class Copies:
             return f"{name} did not answer"
         if reply.lacks == "nothing":
             return None
-        return _FAILURE_MESSAGES.get(
-            reply.lacks, "{} does not have it, and needs a newer pkn to fetch it"
-        ).format(name)
+        return _FAILURE_MESSAGES.get(reply.lacks, _OLD_PEER_MESSAGE).format(name)
 
     async def run(self) -> None:
         """Refresh copies and shared items when their supplier connects, and every hour."""
@@ -244,43 +262,87 @@ class Copies:
             handled_connections.update(self._network.connections.values())
             if new_people:
                 copies, shares = await self._env.store.read(partial(plan_refreshes, people=new_people))
-                for group in shares, copies:
-                    # In turns, so that copies which nobody confirms do not keep the others waiting.
-                    for plan in sorted(group, key=lambda plan: last_asked_at.get(plan.item, -1.0))[
-                        :_MAX_COPIES_PER_ROUND
-                    ]:
-                        last_asked_at[plan.item] = self._env.monotonic()
-                        await self._confirm_copy(plan)
+                await self._confirm_in_turns(shares, last_asked_at)
+                await self._confirm_in_turns(copies, last_asked_at)
             await wakeup.wait(next_round_at - self._env.monotonic())
+
+    async def _store_matching_hits(self, ids: _IdRange) -> bool:
+        """Store the recent hits whose version or item is in `ids`. Tell whether there were any."""
+        hits = [
+            hit
+            for hit in self.recent_hits.values()
+            if ids.includes(hit.record.id) or ids.includes(hit.record.item_id)
+        ]
+        for hit in hits:
+            await self.store_hit(hit)
+            self.recent_hits.pop(hit.record.id, None)
+        return bool(hits)
+
+    def _plan_opening(self, db: sqlite3.Connection, opening: _Opening, view: PeopleView) -> _OpeningPlan:
+        """Plan the fetches for an item that is opened. A missing item is fetched only by its whole id."""
+        ids = opening.ids
+        try:
+            record = find_item(db, opening.ref).record
+        except DomainError as error:
+            is_missing = error.code == ErrorCode.NO_SUCH_ITEM
+            is_missing_id = is_missing and ids.low == ids.high and is_record_cid(Cid(ids.low))
+            if is_missing_id and not opening.is_local:
+                return _OpeningPlan(None, plan_link_target(db, Cid(ids.low), view), [])
+            return _OpeningPlan(None, None, [])
+        item = record.item_id
+        # An update could delete the very version that a download names.
+        names_version = record.item is not None and ids.includes(record.id)
+        needs_update = opening.is_read or opening.is_hit or (opening.is_download and not names_version)
+        update = plan_update(db, item, view) if needs_update else None
+        copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
+        links = plan_missing_links(db, item, view) if opening.is_read else []
+        return _OpeningPlan(copy, update, links)
+
+    async def _fetch_link_targets(self, links: list[FetchPlan]) -> None:
+        """Fetch at once the first link targets that have a connected supplier and were not tried lately."""
+        untried = [link for link in links if link.item not in self._requested_links]
+        reachable = [link for link in untried if self._connections_to(link.people)]
+        chosen = reachable[:_MAX_LINKS_PER_READ]
+        for link in chosen:
+            self._requested_links[link.item] = True
+        await asyncio.gather(*(self._fetch_state(link) for link in chosen))
+
+    async def _confirm_in_turns(self, plans: list[FetchPlan], last_asked_at: dict[Cid, float]) -> None:
+        """Confirm the copies that have waited longest, so that unconfirmable ones do not starve the rest."""
+        longest_waiting_first = sorted(plans, key=lambda plan: last_asked_at.get(plan.item, -1.0))
+        for plan in longest_waiting_first[:_MAX_COPIES_PER_ROUND]:
+            last_asked_at[plan.item] = self._env.monotonic()
+            await self._confirm_copy(plan)
 
     async def _confirm_copy(self, plan: FetchPlan) -> None:
         """Refresh a copy, or fetch a shared item. An item that was readable offline stays readable."""
         read = self._env.store.read
         item = plan.item
-        if (old_version := await read(partial(current_version, item=item))) is None:
+        old_version = await read(partial(current_version, item=item))
+        if old_version is None:
             await self._fetch_state(plan, is_opened=True, long_timeout=True)
             return
-
-        def is_readable(db: sqlite3.Connection) -> bool:
-            if (copy := copy_of(db, item)) and not copy.opened:
-                return False
-            # Sync brings a lead's next version without its text.
-            known = (
-                stored_versions(db, item)
-                if old_version.record.author in self._people.view.leads
-                else [old_version]
-            )
-            return any(is_complete(db, version.rowid) for version in known)
-
-        was_readable = await read(is_readable)
+        was_readable = await read(partial(self._is_readable_offline, item=item, current=old_version))
         await self.refresh_copy(item)
-        wording = (await read(partial(state_of, item=item))).text_merge
-        ids = (*wording.merged, *wording.awaited) if was_readable else ()
+        state = await read(partial(state_of, item=item))
+        text = state.text_merge
+        ids = (*text.merged, *text.awaited) if was_readable else ()
         for new_version in await read(partial(load_versions, ids=ids)):
-            if (payload := body_of(new_version.record).payload) and payload.size <= MAX_RELAYED_BYTES:
+            payload = body_of(new_version.record).payload
+            if payload and payload.size <= MAX_RELAYED_BYTES:
                 # If the disk has no room, the user is told at the next reading.
                 with suppress(DomainError):
                     await self._fetcher.fetch(new_version, CONTENT_TIMEOUT_SECONDS)
+
+    def _is_readable_offline(self, db: sqlite3.Connection, item: Cid, current: StoredRecord) -> bool:
+        """Tell whether the store has an item's content. A copy that was never opened does not count."""
+        copy = copy_of(db, item)
+        if copy and not copy.opened:
+            return False
+        if current.record.author in self._people.view.leads:
+            # Sync brings a lead's next version without its text.
+            return any(is_complete(db, version.rowid) for version in stored_versions(db, item))
+        return is_complete(db, current.rowid)
 
     async def _fetch_state(
         self,
@@ -294,64 +356,71 @@ class Copies:
         item = plan.item
         view = self._people.view
         stored, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
-        timeout_s = steps * (CONTENT_TIMEOUT_SECONDS if long_timeout else _RECORD_TIMEOUT_SECONDS)
-        # A peer gives a passer-by's item only by the id of a version.
-        request_forms = [m.Through(item, steps, whole=True), *([None] if is_opened and not stored else [])]
-        for connection, through in product(
-            self._connections_to(plan.people, copy) if steps else (), request_forms
-        ):
-            peer = connection.peer
-            is_unresponsive = self._env.monotonic() < self._unresponsive_until.get(connection, 0.0)
-            if is_unresponsive or not (
-                reply := await self._request_records(connection, plan.version, through, timeout_s)
-            ):
+        if not steps:
+            return
+        timeout_per_hop = CONTENT_TIMEOUT_SECONDS if long_timeout else _RECORD_TIMEOUT_SECONDS
+        request_forms: list[m.Through | None] = [m.Through(item, steps, whole=True)]
+        if is_opened and not stored:
+            # A peer gives a passer-by's item only by the id of a version.
+            request_forms.append(None)
+        for connection, through in product(self._connections_to(plan.people, copy), request_forms):
+            if self._is_unresponsive(connection):
+                continue
+            reply = await self._request_records(connection, plan.version, through, steps * timeout_per_hop)
+            if not reply:
                 continue
             records = await asyncio.to_thread(decode_valid_records, reply.blocks)
             records = [record for record in records if record.author not in view.blocked]
-            requested_versions = (
-                record for record in records if record.id == plan.version and record.is_item
-            )
-            known_version = stored.record if stored else next(requested_versions, None)
-            is_trusted = peer.author in view.neighbours
-            confirmed_at = self._env.now() - reply.age_ms
-            has_full_state = is_trusted and reply.whole
-            source = CopySource(peer.author, peer.device, confirmed_at, is_trusted, has_full_state, is_opened)
+            known_version = stored.record if stored else _find_version(records, plan.version)
+            source = self._describe_source(connection, reply, view, is_opened=is_opened)
             # A link may name a later version.
             actual_item = known_version.item_id if known_version else item
-            if relevant := select_relevant_records(records, actual_item, known_version, source):
+            relevant = select_relevant_records(records, actual_item, known_version, source)
+            if relevant:
                 await self._store_records(actual_item, relevant, source)
                 return
+
+    def _is_unresponsive(self, connection: Connection) -> bool:
+        return self._env.monotonic() < self._unresponsive_until.get(connection, 0.0)
+
+    def _describe_source(
+        self, connection: Connection, reply: m.Records, view: PeopleView, *, is_opened: bool
+    ) -> CopySource:
+        """Describe the sender of a reply. Only a neighbour is believed to have sent the full state."""
+        peer = connection.peer
+        is_trusted = peer.author in view.neighbours
+        confirmed_at = self._env.now() - reply.age_ms
+        has_full_state = is_trusted and reply.whole
+        return CopySource(peer.author, peer.device, confirmed_at, is_trusted, has_full_state, is_opened)
 
     async def _request_records(
         self, connection: Connection, version: Cid, through: m.Through | None, timeout_s: float
     ) -> m.Records | None:
         """Send one request, and join the parts of its reply. Return None if the peer does not answer."""
-        slots = self._request_slots.setdefault(
-            connection, [asyncio.Semaphore(_MAX_CONCURRENT_REQUESTS) for _ in range(2)]
-        )
+        slots = self._request_slots.setdefault(connection, _RequestSlots())
+        slot = slots.for_contents if through and through.content else slots.for_records
         fetch = m.Fetch((version,), devices=True, through=through)
         try:
-            async with asyncio.timeout(timeout_s), slots[bool(through and through.content)]:
+            async with asyncio.timeout(timeout_s), slot:
                 parts = [part async for part in fetch_records(connection, fetch, timeout_s=timeout_s)]
         except (ConnectionClosed, TimeoutError):
             self._unresponsive_until[connection] = self._env.monotonic() + _UNRESPONSIVE_SECONDS
             return None
+        if not parts:
+            return None
         blocks = dict.fromkeys(block for part in parts for block in part.blocks)
-        return replace(parts[0], blocks=tuple(blocks)) if parts else None
+        return replace(parts[0], blocks=tuple(blocks))
 
     def _connections_to(self, people: Sequence[AuthorId], copy: Copy | None = None) -> list[Connection]:
         """List the connections to `people` in their order, preferring the device that supplied `copy`."""
-        connections = [
-            connection
-            for connection in self._network.connections.values()
-            if connection.peer.author in people
-        ]
-        connections.sort(
-            key=lambda connection: (
-                people.index(connection.peer.author),
-                connection.peer.device != (copy and copy.device),
-            )
-        )
+        supplying_device = copy.device if copy else None
+
+        def rank(connection: Connection) -> tuple[int, bool]:
+            return people.index(connection.peer.author), connection.peer.device != supplying_device
+
+        connected = self._network.connections.values()
+        connections = [connection for connection in connected if connection.peer.author in people]
+        connections.sort(key=rank)
         return connections[:_MAX_ASKED_PEERS]
 
     def _choose_next_hop(
@@ -364,42 +433,53 @@ class Copies:
         """
         view = self._people.view
         author = record.author
-        preferred = [
-            author,
-            copy.supplier if copy else view.introducers.get(author),
-            *view.leads.get(author, ()),
-        ]
+        supplier = copy.supplier if copy else view.introducers.get(author)
+        preferred = [author, supplier, *view.leads.get(author, ())]
+        preferred_devices = (record.by, copy.device if copy else None)
+
+        def may_have_content(device: DeviceId, person: AuthorId) -> bool:
+            if person in preferred:
+                return True
+            return person in view.neighbours and author in self._sync.exchanged_authors(device)
+
+        def rank(connection: Connection) -> tuple[int, bool, float]:
+            peer = connection.peer
+            place = preferred.index(peer.author) if peer.author in preferred else len(preferred)
+            return place, peer.device not in preferred_devices, connection.rtt_ms or 0.0
+
         candidates = [
             connection
             for device, connection in self._network.connections.items()
-            if (person := connection.peer.author) != asker
-            and (
-                person in preferred
-                or (person in view.neighbours and author in self._sync.exchanged_authors(device))
-            )
+            if connection.peer.author != asker and may_have_content(device, connection.peer.author)
         ]
-        return min(
-            candidates,
-            key=lambda connection: (
-                [*preferred, connection.peer.author].index(connection.peer.author),
-                connection.peer.device not in (record.by, copy and copy.device),
-                connection.rtt_ms or 0.0,
-            ),
-            default=None,
-        )
+        return min(candidates, key=rank, default=None)
 
     async def _store_records(self, item: Cid, records: Sequence[Record], source: CopySource) -> None:
+        """Store a supplier's records if they change anything, and load any new authors among them."""
         store = self._env.store
         view = self._people.view
         now = self._env.now()
-        if await store.read(lambda db: is_worth_storing(db, item, records, source, view)):
-            author_info_ids = [record.id for record in records if not record.is_item and not record.item]
-            knows_authors = await store.read(
-                lambda db: all(get_wire_record(db, cid) for cid in author_info_ids)
-            )
-            await store.write(lambda db: store_copies(db, item, records, source, view, now))
-            if not knows_authors:
-                await self._people.refresh()
+        if not await store.read(lambda db: is_worth_storing(db, item, records, source, view)):
+            return
+        author_info_ids = [record.id for record in records if not record.is_item and not record.item]
+        knows_authors = await store.read(lambda db: all(get_wire_record(db, cid) for cid in author_info_ids))
+        await store.write(lambda db: store_copies(db, item, records, source, view, now))
+        if not knows_authors:
+            await self._people.refresh()
+
+
+def _ids_named_by(ref: str) -> _IdRange:
+    """Return the ids that a reference may mean. The range includes none if the reference is no id."""
+    try:
+        reference = split_version(without_address(ref))[0]
+        return _IdRange(*id_range(reference))
+    except DomainError:
+        # The route itself tells the user what is wrong with the reference.
+        return _IdRange(b"", b"")
+
+
+def _find_version(records: Sequence[Record], cid: Cid) -> Record | None:
+    return next((record for record in records if record.id == cid and record.is_item), None)
 
 
 def _record_copy_opened(db: sqlite3.Connection, copy: Copy) -> None:

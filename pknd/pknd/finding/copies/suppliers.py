@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Share
-from pknd.finding.copies.records import is_synced
+from pknd.finding.copies.storing import is_synced
 from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decode_stored, get_record
@@ -38,7 +38,10 @@ def plan_update(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPla
     stored = current_version(db, item)
     if stored is None or stored.record.audience or is_synced(db, stored.record, view):
         return None
-    people = [copy.supplier, copy.author] if (copy := copy_of(db, item)) else []
+    people: list[AuthorId] = []
+    copy = copy_of(db, item)
+    if copy:
+        people += [copy.supplier, copy.author]
     people += view.leads.get(stored.record.author, ())
     if stored.record.kind == "page":
         people += [writer for writer in writers_of(db, item) if writer in view.neighbours]
@@ -57,11 +60,12 @@ def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: obj
         f" AND held.kind IN ({ITEM_KIND_LIST}) AND +held.author IN near) ORDER BY time DESC LIMIT ?",
         (*values, _MAX_TEXTS),
     )
-    return [
-        FetchPlan(share.item_id, share.body.about, (share.author,))
-        for (block,) in rows
-        if isinstance((share := decode_stored(block)).body, Share)
-    ]
+    plans = []
+    for (block,) in rows:
+        share = decode_stored(block)
+        if isinstance(share.body, Share):
+            plans.append(FetchPlan(share.item_id, share.body.about, (share.author,)))
+    return plans
 
 
 def plan_missing_shares(db: sqlite3.Connection, shared_items: Collection[Cid]) -> list[FetchPlan]:
@@ -78,9 +82,13 @@ def plan_missing_shares(db: sqlite3.Connection, shared_items: Collection[Cid]) -
 
 def plan_refreshes(db: sqlite3.Connection, people: set[AuthorId]) -> tuple[list[FetchPlan], list[FetchPlan]]:
     """Return fetch plans for the copies that `people` supplied or wrote, and for the items they shared."""
-    shares = {share.item: share for person in people for share in plan_shared_items(db, "author = ?", person)}
-    items = [copy.item for copy in all_copies(db) if people & {copy.supplier, copy.author}]
-    return [FetchPlan(item, item, ()) for item in items if item not in shares], list(shares.values())
+    shares: dict[Cid, FetchPlan] = {}
+    for person in people:
+        for share in plan_shared_items(db, "author = ?", person):
+            shares[share.item] = share
+    items = [copy.item for copy in all_copies(db) if copy.supplier in people or copy.author in people]
+    copies = [FetchPlan(item, item, ()) for item in items if item not in shares]
+    return copies, list(shares.values())
 
 
 def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPlan:
@@ -90,28 +98,39 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
         f" UNION ALL SELECT block {_FROM_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
         (item, _MAX_TEXTS),
     )
-    return FetchPlan(item, item, _find_suppliers(db, [decode_stored(block) for (block,) in rows], view))
+    linking_texts = [decode_stored(block) for (block,) in rows]
+    return FetchPlan(item, item, _find_suppliers(db, linking_texts, view))
 
 
 def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[FetchPlan]:
     """Plan the fetches of the missing items that an item's text and comments link to."""
     heads = [head.record for head in load_versions(db, state_of(db, item).heads)]
     rows = db.execute(f"SELECT named, id {_FROM_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MAX_TEXTS))
-    links = dict(rows.fetchall()) | {cid: head.id for head in heads for cid in body_of(head).links}
-    return [
-        FetchPlan(cid, cid, _find_suppliers(db, [linking_text.record], view))
-        for cid, text_id in links.items()
-        if not (db.execute(_IS_STORED_OR_DELETED, (cid,)).fetchone() or current_version(db, cid))
-        and (linking_text := get_record(db, text_id))
-    ]
+    text_ids_by_target: dict[Cid, Cid] = dict(rows.fetchall())
+    for head in heads:
+        for target in body_of(head).links:
+            text_ids_by_target[target] = head.id
+    plans = []
+    for target, text_id in text_ids_by_target.items():
+        if db.execute(_IS_STORED_OR_DELETED, (target,)).fetchone() or current_version(db, target):
+            continue
+        linking_text = get_record(db, text_id)
+        if linking_text:
+            plans.append(FetchPlan(target, target, _find_suppliers(db, [linking_text.record], view)))
+    return plans
 
 
 def _find_suppliers(
     db: sqlite3.Connection, texts: Iterable[Record], view: PeopleView
 ) -> tuple[AuthorId, ...]:
     """List the neighbours who wrote or supplied any of `texts`."""
-    people = (
-        copy.supplier if (copy := copy_of(db, text.item_id)) and copy.covers(text) else text.author
-        for text in texts
-    )
+    people = (_supplier_of(db, text) for text in texts)
     return tuple(person for person in people if person in view.neighbours)
+
+
+def _supplier_of(db: sqlite3.Connection, text: Record) -> AuthorId:
+    """Return the person who supplied a record as part of a copy, or else its author."""
+    copy = copy_of(db, text.item_id)
+    if copy and copy.covers(text):
+        return copy.supplier
+    return text.author
