@@ -145,7 +145,7 @@ def test_a_note_is_kept_only_by_its_writers_choice(four, monkeypatch):
     assert "Bea sent this note for you only" in anna.run("comment", copy["id"], "--solved", "--keep").stderr
     assert comments(anna, question) == [copy]
 
-    for module in ("enclosing", "commenting", "asking"):
+    for module in ("enclosing", "commenting", "confirmation"):
         monkeypatch.setattr(f"pkn_cli.{module}.can_ask", lambda: True)
     asked = bea.run("answer", referral, "--with", "Repair log", text="\n1\ny\n").stderr
     assert asked.count("Who is it for?") == 2 and "later readers" in asked
